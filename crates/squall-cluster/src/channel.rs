@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `status` | the member writes a [`StatusReport`] as one line to its standard output |
 //! | `deafen n1 n3` | the member drops messages from exactly these members from now on |
+//! | `drain` | the member enters drain mode |
 //! | end of file | the member exits |
 //!
 //! A member writes only in response to a request. Because a paused member does not read its input,
@@ -18,10 +19,12 @@ use serde_json::{Map, Value};
 use squall_tcp::{Handle, Status};
 
 use squall_terminal::out::print_stdout;
-use squall_terminal::stop;
+use squall_terminal::{drain, stop};
 
 /// The command that requests a [`StatusReport`].
 pub(crate) const STATUS_COMMAND: &str = "status";
+/// The command that starts drain mode. Unlike the signal, it cannot end a member that is starting.
+pub(crate) const DRAIN_COMMAND: &str = "drain";
 const DROP_FROM_COMMAND: &str = "deafen";
 
 /// A member's status report: `{"node":{"role":"leader",…},"sent":{"n2":12,…}}`.
@@ -74,6 +77,7 @@ pub(crate) fn serve_parent_commands(member: Box<dyn Supervised>) {
                     print_stdout(&status).ok();
                 }
                 Some(DROP_FROM_COMMAND) => member.deafen(words.map(str::to_owned).collect()),
+                Some(DRAIN_COMMAND) => drain::request(),
                 _ => {}
             }
         }

@@ -40,7 +40,7 @@ pub use run::monitoring::health_routes;
 pub use run::run;
 pub use run::stateless::{ChildArgs, PageArgs, Profile, ReservedPort, supervise};
 pub use squall_terminal::exit::Failure;
-pub use squall_terminal::{out, stop};
+pub use squall_terminal::{drain, out, stop};
 pub use squall_web::client::Client;
 pub use system::{
     ClientProfile, Contents, Descriptor, Endpoint, Gauge, Panel, RescueContents, RestoreContents,

@@ -36,6 +36,7 @@ pub struct Descriptor {
     /// The system's own panel on the page.
     pub panel: Option<Panel>,
     /// Runs a worker, given its name and the members' URLs. `None` if the system has no workers.
+    /// A system with workers must refuse new work in [drain mode](crate::drain).
     pub worker: Option<fn(&str, &[String]) -> !>,
     /// Validates the values of `--level`. `None` if the system has no consistency levels.
     pub check_levels: Option<LevelValidator>,

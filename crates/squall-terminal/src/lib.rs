@@ -4,6 +4,7 @@
 
 pub mod browser;
 mod deprecated;
+pub mod drain;
 pub mod exit;
 pub mod out;
 mod pager;

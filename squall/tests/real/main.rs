@@ -71,6 +71,7 @@ mod process;
 mod proxy;
 mod queue;
 mod queue_members;
+mod queue_signals;
 mod relocated;
 mod robustness;
 mod runtimes;

@@ -16,7 +16,7 @@ use crate::channel::{self, StatusReport};
 use squall_page::{PollRequest, PollResponse};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stderr;
-use squall_terminal::stop;
+use squall_terminal::{drain, stop};
 
 /// A page that has not polled for this long is considered closed.
 const PAGE_IDLE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -70,6 +70,8 @@ pub struct Cluster {
     /// the others are stopped.
     pub(super) has_started: bool,
     is_shutting_down: bool,
+    /// Whether drain mode has been passed on to the members.
+    is_draining: bool,
     /// The current distribution of leaders and replicas, and when it last changed if it has not
     /// been reported yet.
     distribution: ((String, ReplicaCounts), Option<Instant>),
@@ -180,6 +182,7 @@ impl Cluster {
             members_polled_at: None,
             has_started: false,
             is_shutting_down: false,
+            is_draining: false,
             distribution: Default::default(),
             reported_replica_counts: ReplicaCounts::new(),
             max_exit_code: 0,
@@ -201,12 +204,29 @@ impl Cluster {
         let member = &mut self.members[at];
         let incarnation = Incarnation { member: at, number: member.incarnation_count };
         let deaf_to = self.cuts.blocked_senders(&member.launch.name);
-        member.process = Some(Process::start(&member.launch, &deaf_to, incarnation, &self.events)?);
+        let mut process = Process::start(&member.launch, &deaf_to, incarnation, &self.events)?;
+        if self.is_draining {
+            process.write_line(channel::DRAIN_COMMAND);
+        }
+        member.process = Some(process);
         member.incarnation_count += 1;
         (member.was_killed, member.is_status_pending) = (false, false);
         (member.last_status, member.published_view) = (None, Map::new());
         self.event_log.record_lifecycle(&self.names[at], incarnation.number, "start", None);
         Ok(())
+    }
+
+    /// Passes this process's drain mode on to the members, once.
+    pub(super) fn forward_drain_request(&mut self) {
+        if self.is_draining || !drain::is_requested() {
+            return;
+        }
+
+        self.is_draining = true;
+        for process in self.members.iter_mut().filter_map(|member| member.process.as_mut()) {
+            process.write_line(channel::DRAIN_COMMAND);
+        }
+        self.report(SentenceKind::Fault, "The members are draining: they refuse new tasks.");
     }
 
     /// Kills a member. Returns `false` if it is not running.

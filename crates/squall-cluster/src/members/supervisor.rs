@@ -87,6 +87,7 @@ impl Supervisor {
 
     /// Polls the members if due, and briefly handles their events.
     fn poll_once(&self) {
+        self.members.lock_cluster().forward_drain_request();
         self.members.lock_cluster().maybe_poll_status();
         match self.inbox.recv_timeout(POLL_INTERVAL) {
             Ok(event) => {

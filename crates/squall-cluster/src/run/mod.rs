@@ -16,8 +16,8 @@ use std::time::Duration;
 use rustix::fs::Access;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_verbatim;
-use squall_terminal::stop;
 use squall_terminal::suggestions::unknown_name_message;
+use squall_terminal::{drain, stop};
 
 use crate::args::RunArgs;
 use crate::channel;
@@ -70,6 +70,10 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
     let name = system.name;
     if !(1..=NODES_MAX).contains(&args.node_count) {
         return Err(Failure::usage(format!("--node-count must be between 1 and {NODES_MAX}")));
+    }
+    // The workers need the handler too, since the signal may be sent to the whole process group.
+    if system.worker.is_some() {
+        drain::install_handler()?;
     }
     if let Some(name) = &args.work_as {
         return workers::run_worker(system, name, &args.listen, args.with_parent);

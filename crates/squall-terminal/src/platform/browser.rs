@@ -11,6 +11,10 @@ pub(crate) fn ignore_interrupts_until(_: Arc<AtomicBool>) -> io::Result<()> {
     Ok(())
 }
 
+pub(crate) fn set_on_drain_signal(_: Arc<AtomicBool>) -> io::Result<()> {
+    Ok(())
+}
+
 pub(crate) const fn fail_background_reads() {}
 
 pub(crate) const fn browser_launchers(_: &str) -> Vec<Command> {

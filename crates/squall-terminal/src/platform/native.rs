@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use nix::sys::signal::{SigSet, Signal};
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM, SIGUSR1};
 use signal_hook::iterator::Signals;
 
 use crate::exit::INTERRUPTED;
@@ -54,6 +54,10 @@ fn is_hangup_ignored() -> bool {
 
 pub(crate) fn ignore_interrupts_until(flag: Arc<AtomicBool>) -> io::Result<()> {
     signal_hook::flag::register_conditional_default(SIGINT, flag).map(drop)
+}
+
+pub(crate) fn set_on_drain_signal(flag: Arc<AtomicBool>) -> io::Result<()> {
+    signal_hook::flag::register(SIGUSR1, flag).map(drop)
 }
 
 pub(crate) fn fail_background_reads() {

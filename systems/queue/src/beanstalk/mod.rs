@@ -16,6 +16,7 @@ mod session;
 
 use std::time::Instant;
 
+use squall_cluster::drain;
 use squall_node::{Refusal, View, code};
 use squall_replica::{Message, summary};
 use squall_tcp::{DecodeStep, Protocol, RequestReadiness};
@@ -207,6 +208,10 @@ impl Beanstalk {
                 if rest[size..size + 2] != *b"\r\n" {
                     return reply_step(used, "EXPECTED_CRLF");
                 }
+                client.mark_producer();
+                if drain::is_requested() {
+                    return reply_step(used, "DRAINING");
+                }
                 (used, ExpectedResponse::Put, self.build_put(client, request, &rest[..size]))
             }
             Request::Quit => return DecodeStep::Close { bytes: Vec::new() },
@@ -225,11 +230,10 @@ impl Beanstalk {
         DecodeStep::Ask { used, request: Message::Client(message) }
     }
 
-    fn build_put(&self, client: &mut Session, request: Request<'_>, body: &[u8]) -> ServiceMessage {
+    fn build_put(&self, client: &Session, request: Request<'_>, body: &[u8]) -> ServiceMessage {
         let Request::Put { priority, delay, lease, .. } = request else {
             unreachable!("only called for put requests");
         };
-        client.mark_producer();
         ServiceMessage::Command(Command::Put(Box::new(Put {
             tube: client.used_tube().to_owned(),
             priority,

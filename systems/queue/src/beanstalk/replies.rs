@@ -259,7 +259,7 @@ fn format_server_stats(total: &Tube, tubes: usize, port: &Beanstalk) -> String {
     {
         write_field(&mut text, &format!("binlog-{name}:"), 0);
     }
-    write_field(&mut text, "draining:", false);
+    write_field(&mut text, "draining:", squall_cluster::drain::is_requested());
     // The id changes whenever the member restarts.
     let id = squall_node::hash_text(&format!("{} {:?}", std::process::id(), port.started));
     write_field(&mut text, "id:", format_args!("{id:016x}"));

@@ -5,6 +5,7 @@ use axum::http::{HeaderMap, StatusCode};
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
+use squall_cluster::drain;
 use squall_node::Refusal;
 use squall_web::{Error, Json, Warnings};
 
@@ -52,6 +53,9 @@ pub(super) async fn add_task(
         warnings.add("executeAt is in milliseconds, so this value is a date in 1970".to_owned());
     }
     let put = wanted.into_put(&headers, &shop)?;
+    if drain::is_requested() {
+        return Err(Error::new(StatusCode::SERVICE_UNAVAILABLE, "Draining"));
+    }
     let answer = enqueue_task(&shop, put, execute_at).await.map_err(refusal_to_error)?;
     let QueueResponse::Put { id, is_repeated } = answer else {
         return Err(unexpected_response(&answer).into());
