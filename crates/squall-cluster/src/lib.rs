@@ -36,7 +36,7 @@ pub use run::access::{
 };
 pub use run::addresses::{listen, resolve_address};
 pub use run::member::serve_failure;
-pub use run::monitoring::health_routes;
+pub use run::monitoring::{format_process_metrics, format_request_metrics, health_routes};
 pub use run::run;
 pub use run::stateless::{ChildArgs, PageArgs, Profile, ReservedPort, supervise};
 pub use squall_terminal::exit::Failure;

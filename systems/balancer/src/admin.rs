@@ -1,4 +1,4 @@
-//! The admin API: status, draining and purging.
+//! The admin API: status, metrics, draining and purging.
 
 use std::io;
 use std::net::TcpListener;
@@ -24,13 +24,19 @@ pub(crate) fn start(listener: TcpListener, proxy: Arc<Proxy>) -> io::Result<Serv
         ("POST /drain/{name}", "stop sending new requests to a back end"),
         ("POST /resume/{name}", "send requests to it again"),
         ("POST /purge", "remove responses from the cache"),
+        ("GET /metrics", "show the counters in Prometheus format"),
+        ("GET /healthz", "check that the balancer is alive"),
+        ("GET /readyz", "check that it has a back end for requests"),
     ]);
     let router = index
         .route("/status", get(async |State(proxy): AdminState| Json(status(&proxy))))
         .route("/drain/{name}", post(async |proxy, name| set_draining(proxy, name, true)))
         .route("/resume/{name}", post(async |proxy, name| set_draining(proxy, name, false)))
         .route("/purge", post(purge));
-    squall_web::start_api(listener, router.with_state(proxy), LIMITS, AccessControl::default())
+
+    let (metrics, checks) = crate::monitoring::routes(&proxy);
+    let routers = (router.with_state::<()>(proxy).merge(metrics), checks);
+    squall_web::start_api_with_public(listener, routers, LIMITS, AccessControl::default())
 }
 
 fn backend_to_json(backend: &Backend) -> Value {

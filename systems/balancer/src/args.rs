@@ -23,6 +23,7 @@ const CACHE_BYTES_MIN: u64 = 1 << 20;
 #[expect(missing_docs, reason = "clap would show the text in the help")]
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("backends").conflicts_with("page"))]
+#[command(group = clap::ArgGroup::new("operator_ports").multiple(true))]
 pub struct BalancerArgs {
     /// Comma-separated back ends, each as HOST:PORT or NAME=HOST:PORT.
     #[arg(long, value_name = "LIST", value_delimiter = ',', value_parser = parse_target)]
@@ -68,10 +69,14 @@ pub struct BalancerArgs {
     pub(crate) cache: Option<u64>,
     /// Address (HOST:PORT) of the API for status, draining and purging [default: 127.0.0.1, with
     /// the port for clients plus 10000].
-    #[arg(long, value_name = "ADDR")]
+    #[arg(long, value_name = "ADDR", group = "operator_ports")]
     pub(crate) admin: Option<String>,
-    /// Allow an --admin address that other machines can reach.
-    #[arg(long, requires = "admin")]
+    /// Serve Prometheus metrics at http://ADDR/metrics, and the health checks /healthz and /readyz,
+    /// without the rest of the --admin API.
+    #[arg(long, value_name = "ADDR", group = "operator_ports", requires = "backends")]
+    pub(crate) metrics: Option<String>,
+    /// Allow an --admin or --metrics address that other machines can reach.
+    #[arg(long, requires = "operator_ports")]
     pub(crate) insecure: bool,
     /// Number of threads [default: number of cores].
     #[arg(long, value_name = "NUM", value_parser = clap::value_parser!(u8).range(1..))]

@@ -15,6 +15,7 @@ mod demo;
 mod discovery;
 mod headers;
 mod health;
+mod monitoring;
 mod pool;
 mod proxy;
 mod server;
@@ -27,7 +28,7 @@ mod upstream;
 mod upstream_socket;
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use squall_cluster::out::print_stdout;
 use squall_cluster::{Failure, resolve_address, stop};
@@ -59,6 +60,7 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
     }
     let tls = args.certificate_files().map(certificate::load_and_watch).transpose()?;
     let (clients, admin) = (bind(listen)?, bind(admin_address(args, listen)?)?);
+    let metrics = metrics_address(args)?.map(bind).transpose()?;
     let (listen, admin_at) = (clients.local_addr()?, admin.local_addr()?);
     if args.to.iter().any(|target| resolve_address(&target.address).is_ok_and(|to| to == listen)) {
         return Err(Failure::usage(format!("--to {listen} is this balancer's own address")));
@@ -71,6 +73,7 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
         hash_on: args.hash_key()?,
         timeout: args.timeout,
         log: ErrorLog::default(),
+        statistics: Mutex::default(),
     });
     let runtime = match args.threads {
         Some(1) => Builder::new_current_thread().enable_all().build()?,
@@ -82,6 +85,7 @@ pub fn run(args: &BalancerArgs) -> Result<u8, Failure> {
     stop::install_handler();
     discovery::start(Arc::clone(&proxy), args);
     let _admin = admin::start(admin, Arc::clone(&proxy))?;
+    let _metrics = metrics.map(|listener| monitoring::start(listener, &proxy)).transpose()?;
     let check =
         args.health.clone().map(|path| HealthRequest { path, host: args.health_host.clone() });
     runtime.spawn(health::run_health_checks(Arc::clone(&proxy), check));
@@ -115,4 +119,16 @@ fn admin_address(args: &BalancerArgs, listen: SocketAddr) -> Result<SocketAddr, 
         )));
     }
     Ok(admin)
+}
+
+fn metrics_address(args: &BalancerArgs) -> Result<Option<SocketAddr>, Failure> {
+    let Some(text) = &args.metrics else { return Ok(None) };
+    let metrics = resolve_address(text)?;
+    if !metrics.ip().is_loopback() && !args.insecure {
+        return Err(Failure::configuration(format!(
+            "--metrics {metrics} would let other machines list the back ends; pass --insecure to \
+             allow that"
+        )));
+    }
+    Ok(Some(metrics))
 }

@@ -7,9 +7,9 @@
 //! | timeout, or an error status | never, since that would add load to a back end that is struggling |
 
 use std::pin::pin;
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::Duration;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 use http_body_util::BodyExt;
 use hyper::body::{Body as _, Bytes, Incoming};
@@ -18,7 +18,7 @@ use hyper::http::request::Parts;
 use hyper::upgrade::OnUpgrade;
 use hyper::{Request, Response, StatusCode, Version};
 use hyper_util::rt::TokioIo;
-use squall_node::hash_bytes;
+use squall_node::{RequestStatistics, hash_bytes};
 use tokio::time::timeout;
 
 use crate::args::HashKey;
@@ -47,6 +47,7 @@ pub(crate) struct Proxy {
     pub(crate) timeout: Duration,
     /// For errors that belong to no back end.
     pub(crate) log: ErrorLog,
+    pub(crate) statistics: Mutex<RequestStatistics>,
 }
 
 /// A request that is ready for a back end.
@@ -132,6 +133,13 @@ impl Proxy {
             Some(cache) if !is_websocket => Box::pin(cache.respond(self, request)).await,
             _ => self.forward(&mut request).await,
         }
+    }
+
+    /// Counts a client's request, whether a back end, the cache or the balancer has answered it.
+    pub(crate) fn record_response(&self, received_at: Instant, status: StatusCode) {
+        let nanoseconds = u64::try_from(received_at.elapsed().as_nanos()).unwrap_or(u64::MAX);
+        let latency = squall_node::Duration(nanoseconds);
+        squall_cluster::lock(&self.statistics).record(latency, status.is_server_error());
     }
 
     pub(crate) async fn forward(&self, request: &mut OutboundRequest<'_>) -> Response<Body> {

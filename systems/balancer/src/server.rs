@@ -5,7 +5,7 @@ use std::io;
 use std::pin::pin;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use hyper::StatusCode;
 use hyper::header::HeaderValue;
@@ -101,7 +101,9 @@ async fn serve_connection(
     let (proxy, client, traffic) = (&proxy, &client, &traffic);
     let service = service_fn(|request| async move {
         *lock(traffic) = TrafficKind::Request;
+        let received_at = Instant::now();
         let response = proxy.handle(request, client).await;
+        proxy.record_response(received_at, response.status());
         *lock(traffic) = if response.status() == StatusCode::SWITCHING_PROTOCOLS {
             TrafficKind::WebSocket
         } else if is_event_stream(response.headers()) && response.body().rest.is_some() {

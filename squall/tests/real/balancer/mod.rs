@@ -3,6 +3,7 @@
 mod cache;
 mod clients;
 mod failures;
+mod metrics;
 mod origin;
 mod tls;
 

@@ -23,7 +23,6 @@ use hyper::header::{
 };
 use hyper::http::request::Parts;
 use hyper::{Method, Response, StatusCode, Uri};
-use serde_json::{Value, json};
 use squall_cluster::lock;
 use tokio::sync::watch;
 use tokio::time::timeout;
@@ -60,6 +59,15 @@ pub(crate) struct Cache {
     body_bytes_max: usize,
     hits: AtomicU64,
     misses: AtomicU64,
+}
+
+/// The cache's counters and size.
+#[derive(Debug, serde::Serialize)]
+pub(crate) struct CacheStatus {
+    pub(crate) hits: u64,
+    pub(crate) misses: u64,
+    pub(crate) keys: u64,
+    pub(crate) bytes: u64,
 }
 
 /// The right to fetch a key. If it is dropped without a signal, a waiting request takes over.
@@ -263,9 +271,9 @@ impl Cache {
         self.store.purge(matches)
     }
 
-    pub(crate) fn status(&self) -> Value {
+    pub(crate) fn status(&self) -> CacheStatus {
         let (hits, misses) = (self.hits.load(Relaxed), self.misses.load(Relaxed));
         let (keys, bytes) = self.store.key_count_and_bytes();
-        json!({ "hits": hits, "misses": misses, "keys": keys, "bytes": bytes })
+        CacheStatus { hits, misses, keys: keys as u64, bytes }
     }
 }

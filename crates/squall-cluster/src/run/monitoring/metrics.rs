@@ -92,7 +92,8 @@ pub(super) fn format_gauges(all: &[Gauge]) -> String {
 }
 
 /// Formats the counters and the latency histogram of the requests from each source.
-pub(super) fn format_requests(sources: &[(&str, RequestStatistics)]) -> String {
+#[must_use]
+pub fn format_request_metrics(sources: &[(&str, RequestStatistics)]) -> String {
     let mut out = String::new();
     let mut write_counter = |name: &str, help: &str, value: fn(&RequestStatistics) -> u64| {
         writeln!(out, "# HELP {name} {help}\n# TYPE {name} counter").ok();
@@ -120,8 +121,6 @@ pub(super) fn format_requests(sources: &[(&str, RequestStatistics)]) -> String {
 /// Appends the metrics of disk and memory, except those that the platform does not report.
 fn write_resource_metrics(out: &mut String, subject: &MemberResources) {
     let disk = rustix::fs::statvfs(&subject.data_dir).ok();
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let resident = status.split_once("VmRSS:").and_then(|(_, rest)| rest.split_whitespace().next());
     for (name, help, bytes) in [
         (
             "squall_disk_available_bytes",
@@ -134,14 +133,25 @@ fn write_resource_metrics(out: &mut String, subject: &MemberResources) {
             disk.as_ref().map(|it| it.f_blocks.saturating_mul(it.f_frsize)),
         ),
         ("squall_memory_limit_bytes", "The value of --max-memory.", subject.memory_limit),
-        (
-            "process_resident_memory_bytes",
-            "Resident memory of the member's process.",
-            resident.and_then(|kibibytes| kibibytes.parse::<u64>().ok()?.checked_mul(1_024)),
-        ),
     ] {
         bytes.into_iter().for_each(|bytes| write_gauge(out, name, help, bytes));
     }
+    out.push_str(&format_process_metrics());
+}
+
+/// Formats the resident memory of this process, if the platform reports it.
+#[must_use]
+pub fn format_process_metrics() -> String {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let resident = status.split_once("VmRSS:").and_then(|(_, rest)| rest.split_whitespace().next());
+    let bytes = resident.and_then(|kibibytes| kibibytes.parse::<u64>().ok()?.checked_mul(1_024));
+
+    let mut out = String::new();
+    if let Some(bytes) = bytes {
+        let help = "Resident memory of the process.";
+        write_gauge(&mut out, "process_resident_memory_bytes", help, bytes);
+    }
+    out
 }
 
 fn write_gauge(out: &mut String, series: &str, help: &str, value: impl Display) {

@@ -19,6 +19,7 @@ use tokio::task::spawn_blocking;
 
 pub use self::health::health_routes;
 use self::health::{HealthCheckError, HealthProbe, HealthStatus};
+pub use self::metrics::{format_process_metrics, format_request_metrics};
 use crate::system::Contents;
 
 /// The facts about a member that its status lacks.
@@ -56,7 +57,7 @@ async fn scrape(State(watched): State<Arc<MetricsState>>) -> Result<String, Heal
     let (vitals, peers) =
         watched.probe.query(|it| Some((HealthStatus::collect(it)?, peer_lags(it)?))).await?;
     let statistics = watched.probe.query(Handle::statistics).await?;
-    let requests = metrics::format_requests(&[
+    let requests = format_request_metrics(&[
         ("tcp", statistics.connections),
         ("http", squall_web::statistics()),
         ("internal", statistics.calls),
