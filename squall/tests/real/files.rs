@@ -78,6 +78,12 @@ fn bucket_settings_are_validated_enforced_and_durable() {
 }
 
 #[test]
+#[ignore = "needs boto3"]
+fn files_around_every_threshold_are_read_back_unchanged() {
+    run_script("s3_thresholds.py", &[SQUALL], ("", ""));
+}
+
+#[test]
 #[ignore = "needs boto3 and libfaketime"]
 fn abandoned_multipart_uploads_expire() {
     run_script("s3_expiry.py", &[SQUALL], ("", ""));

@@ -7,6 +7,7 @@ mod interop;
 mod slow_handlers;
 mod sockets;
 mod specification;
+mod thresholds;
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering::Relaxed};

@@ -5,6 +5,7 @@ mod clients;
 mod failures;
 mod metrics;
 mod origin;
+mod thresholds;
 mod tls;
 
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};

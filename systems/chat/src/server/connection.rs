@@ -26,7 +26,7 @@ use crate::{ChatResponse, Command, NewMessage, Query};
 const JOIN_MESSAGES: u64 = 50;
 const HISTORY_PAGE: u64 = 100;
 /// Number of messages written in one batch before other tasks get a turn.
-const BATCH_MESSAGES: usize = 256;
+pub(super) const BATCH_MESSAGES: usize = 256;
 /// Maximum number of unacknowledged messages per client. At this limit, reading from the client
 /// pauses.
 const UNACKNOWLEDGED_MAX: usize = 256;

@@ -469,6 +469,9 @@ impl RoomFeed {
 }
 
 #[cfg(test)]
+mod thresholds;
+
+#[cfg(test)]
 mod tests {
     use super::*;
 

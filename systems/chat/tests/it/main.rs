@@ -1,5 +1,7 @@
 //! Tests of the chat's replicated state machine.
 
+mod thresholds;
+
 use squall_chat::{
     Chat, ChatResponse, Command, EDITION, GUEST_MS, HISTORY_BYTES_MAX, NewMessage, Query,
     ROOMS_MAX, RoomPage, SILENT_MS,

@@ -6,6 +6,7 @@ mod failures;
 mod json_lines;
 mod ordering;
 mod snapshots;
+mod thresholds;
 
 #[path = "../../src/cluster/load/summary.rs"]
 mod summary;

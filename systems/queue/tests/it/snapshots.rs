@@ -10,7 +10,7 @@ use squall_replica::{SnapshotSource, State};
 use crate::client::{TestQueue, put_request, reserve_request};
 
 /// Returns a copy of `queue`, restored from a snapshot.
-fn snapshot_round_trip(queue: &Queue) -> Queue {
+pub(crate) fn snapshot_round_trip(queue: &Queue) -> Queue {
     let mut pieces = Vec::new();
     Queue::snapshot(&queue.view(), &mut |piece| pieces.push(Bytes::from(piece)));
     let mut pieces = pieces.into_iter();

@@ -3,6 +3,7 @@
 #![allow(clippy::unwrap_used, reason = "a test ends where something is not as it set it up")]
 
 mod network;
+mod thresholds;
 
 use std::collections::BTreeSet;
 
