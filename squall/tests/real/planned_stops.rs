@@ -1,5 +1,7 @@
 //! HTTP clients of a member that receives `SIGTERM`.
 
+use std::io::{Read, Write};
+use std::net::TcpStream;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 use std::thread;
 use std::time::Duration;
@@ -86,4 +88,35 @@ fn posts_behind_the_balancer_get_no_502_and_run_once() {
         send(cluster.members[0].clients, "GET /stats", "")?.1["pending"].as_u64()
     });
     assert!((count(202)..=count(202) + count(504)).contains(&stored), "{stored} tasks");
+}
+
+/// Connects to a member, and sends a request once the member has begun to stop. Returns the
+/// response, which is empty if the member has closed the connection.
+fn post_during_a_stop() -> String {
+    let mut cluster = Cluster::for_system("queue", 1);
+    cluster.start(0, "");
+    let address = cluster.members[0].clients;
+    wait_until_ready(address, "/stats");
+
+    let mut stream = TcpStream::connect(address).unwrap();
+    signal(cluster.members[0].child.as_ref().unwrap(), "TERM");
+    wait_until("the port is closed", || TcpStream::connect(address).is_err());
+
+    let body = r#"{"type":"email","payload":1}"#;
+    let head = format!("POST /task HTTP/1.1\r\nHost: {address}\r\nContent-Length: {}", body.len());
+    let mut response = String::new();
+    stream.write_all(format!("{head}\r\n\r\n{body}").as_bytes()).ok();
+    stream.read_to_string(&mut response).ok();
+    response
+}
+
+#[test]
+fn a_post_that_crosses_a_stop_is_answered_and_ends_its_connection() {
+    // On a busy machine, an attempt can outlast the time for which an idle connection is kept.
+    let response = wait_for_value("a response", || {
+        let response = post_during_a_stop();
+        (!response.is_empty()).then_some(response)
+    });
+    assert!(response.starts_with("HTTP/1.1 202"), "{response}");
+    assert!(response.contains("connection: close\r\n"), "{response}");
 }
