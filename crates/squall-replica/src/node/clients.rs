@@ -115,7 +115,7 @@ impl<S: Service> Group<S> {
     }
 
     /// Reports departures to the leader, repeating each until it appears in the log.
-    pub(super) fn report_departures(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
+    pub(super) fn report_departures(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, is_once: bool) {
         let (me, now) = (ctx.me(), ctx.now());
         let first = self.state.presence.current_era(me);
         if first > self.clients.era {
@@ -132,7 +132,8 @@ impl<S: Service> Group<S> {
             departures.push(Departure::Era { member: me, era: self.clients.era - 1 });
         }
         // A leader that is handing over drops proposals, so its successor is notified at once.
-        let is_new_leader = self.clients.notified_leader.replace(leader) != Some(leader);
+        // Built-in nodes wait instead, so that their saved runs replay unchanged.
+        let is_new_leader = is_once && self.clients.notified_leader.replace(leader) != Some(leader);
         for (owner, (last, sent_at)) in &mut self.clients.leaving {
             if is_new_leader || is_due(*sent_at) {
                 *sent_at = Some(now);

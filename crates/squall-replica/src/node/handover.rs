@@ -75,6 +75,9 @@ impl<S: Service> Group<S> {
             && self.evaluator.is_idle());
         drain.has_requests |= self.blocking.has_unknown_outcomes();
 
+        // Other members' clients may be waiting for the jobs that this member's clients held.
+        drain.is_handing_over |= self.clients.has_pending_departures();
+
         // A successor is of use only if it has a majority without this member. It may need this
         // member's vote, so the handover lasts until it is elected.
         if count(&drain.successors) < majority {

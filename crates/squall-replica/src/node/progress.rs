@@ -69,7 +69,7 @@ impl<S: Service> Group<S> {
         self.serve_blocking_requests(ctx, options);
         self.propose_batch(ctx);
         if S::State::KNOWS_OWNERS {
-            self.report_departures(ctx);
+            self.report_departures(ctx, options.is_once);
         }
         self.arm_timer(ctx);
         self.maybe_snapshot(ctx, options);

@@ -5,7 +5,7 @@ use squall_raft_kv::state::Store;
 use squall_replica::State;
 
 use super::call;
-use crate::store::{read_snapshot, write_snapshot};
+use crate::store::{apply_context_at, read_snapshot, write_snapshot};
 
 /// Around the size that is freed at once, and the size from which a collection has an index.
 const SIZES: &[u64] = &[1, 31, 32, 33, 63, 64, 65, 255, 256, 257, 700];
@@ -57,4 +57,25 @@ fn replicas_agree_whenever_each_frees_its_garbage() {
     lazy.free_garbage(usize::MAX);
     assert_eq!(lazy.bytes(), 0);
     assert!(write_snapshot(&lazy).len() < 200);
+}
+
+#[test]
+fn keys_that_expire_together_are_all_removed() {
+    let mut random = Random::new(1);
+    for count in [4_999, 5_000, 5_001] {
+        let mut store = Store::default();
+        call(&mut store, "SET kept 1");
+        let bytes_before = store.bytes();
+        for key in 0..count {
+            let verb = random.pick(&["SET", "SADD", "RPUSH"]).unwrap();
+            call(&mut store, &format!("{verb} {key} x"));
+            call(&mut store, &format!("PEXPIRE {key} {}", 1 + random.below(9)));
+        }
+
+        while store.deadline().is_some() {
+            store.tick(apply_context_at(9));
+            assert_eq!(call(&mut store, "DBSIZE"), ":1");
+        }
+        assert_eq!(store.bytes(), bytes_before);
+    }
 }
