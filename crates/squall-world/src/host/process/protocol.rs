@@ -4,9 +4,11 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use serde::Deserialize;
+use squall_collections::SortedMap;
 use squall_node::{Form, Moment};
 use squall_wire::{write_binary, write_line};
 
+use super::ProcessSpec;
 use super::program_clock::ProgramClock;
 use crate::host::HostInput;
 
@@ -32,6 +34,13 @@ pub(super) struct EndOfTurn<'a> {
 /// Returns `true` for an end-of-turn message.
 pub(super) fn is_end_of_turn(name: &str, dest: &str) -> bool {
     name == TURN_MESSAGE && dest == TIMER_SERVICE
+}
+
+/// Returns the line with which an incarnation begins in the record of a node's input.
+pub(super) fn start_record(spec: &ProcessSpec, variables: &[(&str, String)]) -> String {
+    let seed = ("SQUALL_SEED", format!("{:#x}", spec.seed));
+    let env: SortedMap<_, _> = [seed].into_iter().chain(variables.iter().cloned()).collect();
+    format!("{}\n", serde_json::json!({ "start": env }))
 }
 
 /// Replaces `line` with a message to the program `dest`. If the program uses the `timer`

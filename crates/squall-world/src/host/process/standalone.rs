@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use squall_collections::SortedMap;
 use squall_node::{EventNo, Instant, Lineage, Moment, Random};
 
-use super::platform::{Guard, LineChannel};
+use super::platform::{Guard, LineChannel, ProcessPool};
 use super::protocol::{TIMER_SERVICE, TURN_MESSAGE};
 use super::{ProcessSpec, now};
 use crate::clock::VIRTUAL_EPOCH_NS;
@@ -68,6 +68,34 @@ impl StandaloneProcess {
         is_virtual: bool,
         (log, guard): (File, Option<Guard>),
     ) -> Result<Self, StandaloneError> {
+        let open = |variables: &[(&str, String)]| LineChannel::open(spec, variables, log, guard);
+        Self::start_with(spec, incarnation, begun, is_virtual, open)
+    }
+
+    /// Like [`Self::start`] in virtual time, but takes the process from a pool. Its errors do not
+    /// explain the program's failure, so the caller should then start over with [`Self::start`].
+    ///
+    /// # Errors
+    /// If the program cannot be started.
+    pub fn start_in_pool(
+        pool: &ProcessPool,
+        spec: &ProcessSpec,
+        incarnation: u32,
+        begun: Duration,
+        log: File,
+    ) -> Result<Self, StandaloneError> {
+        let open =
+            |variables: &[(&str, String)]| LineChannel::open_in_pool(spec, variables, log, pool);
+        Self::start_with(spec, incarnation, begun, true, open)
+    }
+
+    fn start_with(
+        spec: &ProcessSpec,
+        incarnation: u32,
+        begun: Duration,
+        is_virtual: bool,
+        open: impl FnOnce(&[(&str, String)]) -> Result<LineChannel, StandaloneError>,
+    ) -> Result<Self, StandaloneError> {
         let failed = |error: io::Error| StandaloneError::Failed(format!("cannot start: {error}"));
         if incarnation == 0 {
             spec.clear_data_dir().map_err(failed)?;
@@ -76,7 +104,7 @@ impl StandaloneProcess {
         let (event, lineage) = (EventNo(0), Lineage(0));
         let moment = Moment { now: Instant(ns), wall: VIRTUAL_EPOCH_NS + ns, event, lineage };
         let variables = is_virtual.then(|| spec.turn_protocol_env(incarnation, moment));
-        let channel = LineChannel::open(spec, &variables.unwrap_or_default(), log, guard)?;
+        let channel = open(&variables.unwrap_or_default())?;
 
         let time = match is_virtual {
             true => TimeSource::Virtual(Box::new(VirtualTime {

@@ -44,7 +44,7 @@ pub struct SpawnError {
 const TURNS_VARIABLE: &str = "SQUALL_TURNS";
 /// The environment variable that is set for the programs of a hunt.
 pub const HUNT_VARIABLE: &str = "SQUALL_HUNT";
-const HASH_SEED_VARIABLE: &str = "PYTHONHASHSEED";
+pub(super) const HASH_SEED_VARIABLE: &str = "PYTHONHASHSEED";
 
 impl ProcessSpec {
     /// Checks whether the program can be started, without starting it.

@@ -9,7 +9,7 @@ use super::interrupt::is_interrupted;
 use super::lines::{LINE_BYTES_MAX, LineSplitter, SplitLine};
 use super::log::{Log, Stderr};
 use super::program_clock::ProgramClock;
-use super::protocol::{EndOfTurn, TURN_MESSAGES_MAX, encode_input, is_end_of_turn};
+use super::protocol::{EndOfTurn, TURN_MESSAGES_MAX, encode_input, is_end_of_turn, start_record};
 use super::stdout_parser::{NodeInfo, StdoutParser};
 use super::{ProcessSpec, torn_write};
 use crate::faults::Skew;
@@ -60,6 +60,8 @@ pub(super) struct TurnHost<T: Transport> {
     node_info: NodeInfo,
     budgets: MemoryBudgets,
     log: Log,
+    /// The record of the node's input, if one is kept.
+    pub(super) input_log: Option<Log>,
     clock: ProgramClock,
     incarnation: Option<Incarnation>,
     /// The node's files before a step whose write is to be torn.
@@ -88,6 +90,7 @@ impl<T: Transport> TurnHost<T> {
             node_info,
             budgets,
             log,
+            input_log: None,
             incarnation: None,
             files: None,
             checkpoints: Checkpoints::default(),
@@ -102,6 +105,9 @@ impl<T: Transport> TurnHost<T> {
         }
 
         let variables = self.spec.turn_protocol_env(incarnation, self.clock.local_time(at));
+        if let Some(log) = &mut self.input_log {
+            log.write(start_record(&self.spec, &variables).as_bytes());
+        }
         self.transport.start(&self.spec, &variables)?;
         self.incarnation = Some(Incarnation {
             lines: LineSplitter::new(self.budgets.lines.new_reservation(), LINE_BYTES_MAX),
@@ -193,6 +199,9 @@ impl<T: Transport> Host for TurnHost<T> {
         };
 
         encode_input(&mut self.line, (at, &mut self.clock), input, &self.node_info.name);
+        if let Some(log) = &mut self.input_log {
+            log.write(&self.line);
+        }
         incarnation.lines_sent += 1;
         match &mut incarnation.pre_init_input {
             Some(held_back) if name != "init" => held_back.extend_from_slice(&self.line),

@@ -101,9 +101,16 @@ function hookPromises() {
   }
 }
 
+/** Opens the log. A launcher calls this again for each copy. @param {string} path */
+function begin(path) {
+  if (log >= 0) fs.closeSync(log);
+  log = openSync(path, "a");
+}
+
 /** @param {string} path */
 function install(path) {
-  log = openSync(path, "a");
+  begin(path);
+  Reflect.set(process, Symbol.for("squall.syncs"), { begin });
   hookDescriptors();
   hookPromises();
 }

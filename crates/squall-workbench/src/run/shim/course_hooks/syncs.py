@@ -23,6 +23,7 @@ NATIVE_MODULES = ("_sqlite3", "_dbm", "_gdbm", "mmap", "ctypes")
 SYNC_COMMANDS = (51, 85) if sys.platform == "darwin" else ()
 
 _log = -1
+_has_native_import = False
 
 
 def record(kind: str, file: Any) -> None:
@@ -63,7 +64,9 @@ def truncate_file(function: Callable, path: Any, *args: Any, **kwargs: Any) -> A
 
 
 def watch_imports(event: str, args: tuple[Any, ...]) -> None:
+    global _has_native_import
     if event == "import" and args[0] in NATIVE_MODULES:
+        _has_native_import = True
         posix.write(_log, b"untracked-all 0 0\n")
 
 
@@ -83,9 +86,16 @@ def control_file(function: Callable, file: Any, command: int, *args: Any) -> Any
     return function(file, command, *args)
 
 
-def install(log: str) -> None:
+def begin(log: str) -> None:
+    """Opens the log. A fork server calls this again in each child."""
     global _log
     _log = posix.open(log, os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600)
+    if _has_native_import:
+        posix.write(_log, b"untracked-all 0 0\n")
+
+
+def install(log: str) -> None:
+    begin(log)
 
     hooks: dict[str, Callable] = {"open": open_file, "fsync": sync_file, "sync": sync_all}
     hooks.update(truncate=truncate_file, ftruncate=truncate_file)

@@ -8,7 +8,7 @@ use std::time::Duration;
 use serde_json::json;
 use squall_wire::parse_line;
 
-use super::{EmbeddedProgram, Guard, ProgramStatus, start_program};
+use super::{EmbeddedProgram, Guard, ProcessPool, ProgramStatus, start_program};
 use crate::host::process::protocol::{TIMER_SERVICE, TURN_MESSAGE, is_end_of_turn};
 use crate::host::{LOG_BYTES_MAX, ProcessSpec, StandaloneError};
 
@@ -42,6 +42,15 @@ impl LineChannel {
             log,
             log_bytes: 0,
         })
+    }
+
+    pub(crate) fn open_in_pool(
+        spec: &ProcessSpec,
+        variables: &[(&str, String)],
+        log: File,
+        _: &ProcessPool,
+    ) -> Result<Self, StandaloneError> {
+        Self::open(spec, variables, log, None)
     }
 
     pub(crate) fn exit_status(&mut self) -> Option<String> {

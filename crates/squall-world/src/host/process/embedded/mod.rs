@@ -112,12 +112,28 @@ impl Processes {
 
 #[allow(missing_docs, reason = "the native type documents the methods")]
 impl ProcessPool {
+    pub const IS_FASTER: bool = false;
+
     pub const fn new(_: Option<Guard>, _: &Path, _: bool) -> Self {
         Self
     }
 
     pub fn create_host(&self, spec: ProcessSpec, identity: &HostIdentity) -> Box<dyn Host> {
         ProcessHost::new(spec, identity, Box::new(io::sink())).with_turn_protocol(true).boxed()
+    }
+
+    pub fn create_recorded_host(
+        &self,
+        spec: ProcessSpec,
+        identity: &HostIdentity,
+        log: Box<dyn Write + Send>,
+        _: Box<dyn Write + Send>,
+    ) -> Box<dyn Host> {
+        ProcessHost::new(spec, identity, log).with_turn_protocol(true).boxed()
+    }
+
+    pub const fn share(&self) -> Self {
+        Self
     }
 
     pub const fn unpin_thread() {}

@@ -4,25 +4,62 @@
 #[cfg(target_os = "linux")]
 mod linux {
     use std::cell::RefCell;
-    use std::sync::OnceLock;
-    use std::sync::atomic::{AtomicUsize, Ordering};
+    use std::sync::Mutex;
 
     use rustix::process::Pid;
     use rustix::thread::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity};
 
+    use super::super::child::lock;
+
+    /// The number of threads that are pinned to each CPU.
+    static PINNED_THREADS: Mutex<[u32; CpuSet::MAX_CPU]> = Mutex::new([0; CpuSet::MAX_CPU]);
+
     thread_local! {
-        /// This thread's original CPU affinity, and the CPU that it is now pinned to.
-        static PLACE: RefCell<Option<(CpuSet, CpuSet)>> = const { RefCell::new(None) };
+        static PIN: RefCell<Option<Pin>> = const { RefCell::new(None) };
+    }
+
+    /// Dropping it restores the thread's original affinity.
+    struct Pin {
+        cpu: usize,
+        original: CpuSet,
+    }
+
+    impl Pin {
+        /// Pins this thread to the allowed CPU with the fewest pinned threads.
+        fn new() -> Option<Self> {
+            let original = sched_getaffinity(None).ok()?;
+            let mut counts = lock(&PINNED_THREADS);
+
+            // Starting at the current CPU spreads several squall processes over the machine.
+            let current = sched_getcpu().min(CpuSet::MAX_CPU);
+            let allowed =
+                (current..CpuSet::MAX_CPU).chain(0..current).filter(|&it| original.is_set(it));
+            let cpu = allowed.min_by_key(|&cpu| counts[cpu])?;
+            sched_setaffinity(None, &single_cpu(cpu)).ok()?;
+            counts[cpu] += 1;
+            Some(Self { cpu, original })
+        }
+    }
+
+    impl Drop for Pin {
+        fn drop(&mut self) {
+            lock(&PINNED_THREADS)[self.cpu] -= 1;
+            sched_setaffinity(None, &self.original).ok();
+        }
+    }
+
+    fn single_cpu(cpu: usize) -> CpuSet {
+        let mut set = CpuSet::new();
+        set.set(cpu);
+        set
     }
 
     /// Pins this thread to a CPU, unless it is pinned already, and returns that CPU.
     fn pin() -> Option<CpuSet> {
-        PLACE.with_borrow_mut(|place| {
-            if place.is_none() {
-                *place = choose_cpu().filter(|(_, one)| sched_setaffinity(None, one).is_ok());
-            }
-            place.map(|(_, one)| one)
-        })
+        if pinned_cpu().is_none() {
+            PIN.set(Pin::new());
+        }
+        pinned_cpu().map(single_cpu)
     }
 
     pub(in super::super) fn pin_thread() {
@@ -41,31 +78,12 @@ mod linux {
 
     /// Returns the CPU that this thread is pinned to, if it is.
     pub(in super::super) fn pinned_cpu() -> Option<usize> {
-        PLACE.with_borrow(|place| {
-            (0..CpuSet::MAX_CPU).find(|&cpu| place.is_some_and(|it| it.1.is_set(cpu)))
-        })
+        PIN.with_borrow(|pin| pin.as_ref().map(|pin| pin.cpu))
     }
 
     /// Restores this thread's original CPU affinity.
     pub(in super::super) fn unpin_thread() {
-        if let Some((usual, _)) = PLACE.take() {
-            sched_setaffinity(None, &usual).ok();
-        }
-    }
-
-    /// Returns this thread's allowed CPUs and one of them, assigned to threads in round-robin
-    /// order.
-    fn choose_cpu() -> Option<(CpuSet, CpuSet)> {
-        static NEXT_OFFSET: AtomicUsize = AtomicUsize::new(0);
-        static FIRST_CPU: OnceLock<usize> = OnceLock::new();
-        let usual = sched_getaffinity(None).ok()?;
-        let allowed: Vec<usize> = (0..CpuSet::MAX_CPU).filter(|&cpu| usual.is_set(cpu)).collect();
-        // Starting at the current CPU spreads several squall processes over the machine.
-        let current = || allowed.iter().position(|&cpu| cpu == sched_getcpu()).unwrap_or(0);
-        let turn = FIRST_CPU.get_or_init(current) + NEXT_OFFSET.fetch_add(1, Ordering::Relaxed);
-        let mut one = CpuSet::new();
-        one.set(*allowed.get(turn % allowed.len().max(1))?);
-        Some((usual, one))
+        PIN.set(None);
     }
 }
 

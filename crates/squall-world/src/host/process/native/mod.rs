@@ -25,6 +25,7 @@
 //! - It cannot be cloned.
 
 mod affinity;
+mod channel;
 mod child;
 mod guard;
 mod interpreter;
@@ -35,6 +36,7 @@ mod pipes;
 mod poller;
 mod pool;
 mod probe;
+mod sleep;
 mod spawn;
 mod stdin;
 mod termination;
@@ -47,7 +49,6 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rustix::process::Signal;
-use squall_collections::SortedMap;
 use squall_node::{ActorId, Instant, Moment};
 
 use self::child::{Process, ReadBuffers};
@@ -60,16 +61,16 @@ use super::checkpoints::Checkpoints;
 use super::language::Language;
 use super::log::Log;
 use super::program_clock::ProgramClock;
-use super::protocol::encode_input;
+use super::protocol::{encode_input, start_record};
 use super::stdout_parser::NodeInfo;
 use super::{HostIdentity, ProcessSpec, SpawnError, SpawnMode, interrupt, now, torn_write};
 use crate::clock::LoopWaker;
 use crate::faults::Skew;
 use crate::host::{Host, HostInput, LifecycleChange, Output, Outputs, Progress};
 
+pub(super) use self::channel::LineChannel;
 pub use self::guard::{Guard, guard_main, remove_tree};
 pub use self::orphans::Reaper;
-pub(super) use self::pipes::Pipes as LineChannel;
 pub use self::pool::ProcessPool;
 pub(super) use self::probe::probe;
 pub use self::stdin::WRITE_QUEUE_BYTES_MAX;
@@ -271,9 +272,7 @@ impl ProcessHost {
             Vec::new()
         };
         if let Some(input) = &mut self.input_log {
-            let seed = ("SQUALL_SEED", format!("{:#x}", self.spec.seed));
-            let env: SortedMap<_, _> = [seed].into_iter().chain(further.clone()).collect();
-            input.write(format!("{}\n", serde_json::json!({ "start": env })).as_bytes());
+            input.write(start_record(&self.spec, &further).as_bytes());
         }
         let child = match self.spec.spawn((&self.run_id, self.spawn_mode), &further) {
             Ok(child) => child,

@@ -20,8 +20,17 @@ impl ProcessSpec {
     /// Spawns the program as the leader of a new process group.
     pub(super) fn spawn(
         &self,
+        run: (&str, SpawnMode),
+        further: &[(&str, String)],
+    ) -> Result<Child, SpawnError> {
+        self.spawn_with_streams(run, further, [Stdio::piped(), Stdio::piped(), Stdio::piped()])
+    }
+
+    pub(super) fn spawn_with_streams(
+        &self,
         (run, births): (&str, SpawnMode),
         further: &[(&str, String)],
+        [stdin, stdout, stderr]: [Stdio; 3],
     ) -> Result<Child, SpawnError> {
         self.check()?;
         let here = self.directory.as_deref().unwrap_or(Path::new("."));
@@ -35,9 +44,9 @@ impl ProcessSpec {
             .current_dir(self.working_dir())
             .envs(self.environment(further))
             .env(RUN_VARIABLE, run)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::piped())
+            .stdin(stdin)
+            .stdout(stdout)
+            .stderr(stderr)
             .process_group(0);
         let mark = RunMarker::for_run(run);
         let mut tries = 1;

@@ -17,9 +17,10 @@ use rustix::process::Pid;
 
 use super::affinity;
 use super::child::{Process, ReadBuffers};
-use super::linux::{busy_time, thread_run_queue_time};
+use super::linux::busy_time;
 use super::now;
 use super::poller::READ_BYTES;
+use super::sleep::SleepDetector;
 use crate::host::Output;
 use crate::host::process::findings::{HANG_HELP, HANG_STATUS, OWN_TIME, SLEEP_FINDING_SUFFIX};
 use crate::host::process::interrupt::is_interrupted;
@@ -33,12 +34,6 @@ const EXTENDED_TIMEOUT: Duration = Duration::from_secs(30);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// How long a process that has closed its stdout may take to exit.
 const EXIT_TIMEOUT: Duration = Duration::from_millis(500);
-/// After a turn longer than this, check whether the process slept.
-const SLOW_TURN: Duration = Duration::from_millis(10);
-/// The total time that a process may spend blocked, for example on file I/O. More counts as
-/// sleeping only if it also exceeds half of the process's time, since a busy machine makes every
-/// process wait.
-const BLOCKED_TIME_MAX: Duration = Duration::from_millis(60);
 
 /// The state of the turn protocol for one incarnation.
 #[derive(Debug)]
@@ -56,9 +51,8 @@ pub(super) struct TurnProtocol {
     has_failed: bool,
     /// Whether the finding that the process uses its own clock has been reported.
     has_reported_own_clock: bool,
-    /// The total time that the World has waited for the process since its first turn, and the
-    /// [`runnable_time`] at the end of that turn as a baseline.
-    waited: Option<(Duration, Duration)>,
+    /// Present after the first turn.
+    sleep_detector: Option<SleepDetector>,
     buffer: Vec<u8>,
     outputs: Vec<Output>,
 }
@@ -75,7 +69,7 @@ impl TurnProtocol {
             lines_sent: 0,
             has_failed: false,
             has_reported_own_clock: false,
-            waited: None,
+            sleep_detector: None,
             buffer: vec![0; READ_BYTES],
             outputs: Vec::new(),
         }
@@ -83,7 +77,7 @@ impl TurnProtocol {
 
     /// Resets the state for a new incarnation.
     pub(super) fn reset(&mut self) {
-        (self.lines_sent, self.has_failed, self.waited) = (0, false, None);
+        (self.lines_sent, self.has_failed, self.sleep_detector) = (0, false, None);
     }
 
     /// Counts a line that was sent to the process.
@@ -173,21 +167,17 @@ impl TurnProtocol {
         out: &mut Vec<Output>,
     ) {
         let took = now().duration_since(begun);
-        let Some((waited, used)) = &mut self.waited else {
+        let Some(detector) = &mut self.sleep_detector else {
             // Pin the process only now, so that several can start up in parallel.
             affinity::pin_process(process.group_id());
-            self.waited = Some((Duration::ZERO, runnable_time(process).unwrap_or_default()));
+            self.sleep_detector = Some(SleepDetector::start(process.group_id()));
             return;
         };
-        *waited += took;
+
         // A shim stops the whole process during a real wait, so that changes only the run's speed.
-        if took < SLOW_TURN || self.has_shim {
-            return;
-        }
-        // Without scheduler statistics, sleeping cannot be distinguished from computing.
-        let Some(awake) = runnable_time(process) else { return };
-        let slept = waited.saturating_sub(awake.saturating_sub(*used));
-        if slept > BLOCKED_TIME_MAX && slept > *waited / 2 {
+        if !self.has_shim
+            && let Some(slept) = detector.record_turn(took)
+        {
             let own = format!("it waited for {} {SLEEP_FINDING_SUFFIX}", slept.as_millis());
             self.report_real_clock_use(node_info, &own, out);
         }
@@ -253,7 +243,7 @@ impl TurnProtocol {
             };
             return self.report_real_clock_use(node_info, &own, out);
         }
-        let help = match self.waited {
+        let help = match self.sleep_detector {
             Some(_) => HANG_HELP,
             None => {
                 "it never reported the end of a turn, as squall's libraries do: try --clock wall"
@@ -264,13 +254,6 @@ impl TurnProtocol {
             node_info.end_run(HANG_STATUS, out);
         }
     }
-}
-
-/// Returns the time that a process has spent running or waiting for a CPU. Includes the time that
-/// this thread has waited for a CPU, during which the process may already have finished.
-fn runnable_time(process: &Process) -> Option<Duration> {
-    let [computed, queued] = busy_time(process.group_id())?;
-    Some(computed + queued + thread_run_queue_time())
 }
 
 /// Extends a timeout by the time that a process has waited for a CPU, so that an overloaded machine

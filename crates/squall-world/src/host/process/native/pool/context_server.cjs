@@ -12,14 +12,22 @@ const { EventEmitter } = require("node:events");
 const fs = require("node:fs");
 const nodeModule = require("node:module");
 const path = require("node:path");
+const { StringDecoder } = require("node:string_decoder");
 const { pathToFileURL } = require("node:url");
 const vm = require("node:vm");
+
+const sharedState = require("./shared_state.cjs");
 
 const START = "#squall start ";
 const STARTED = "#squall started 0\n";
 const STOP = "#squall stop\n";
 const ENDED = "#squall ended\n";
-const HELD_OUTPUT_MAX = 4096;
+const END_OF_TURN = '"dest":"timer","body":{"type":"turn"';
+const HELD_OUTPUT_MAX = 1 << 16;
+const READ_BYTES = 1 << 16;
+// The classes whose instances Node.js creates for a script, such as the errors of `fs`.
+const SHARED_CLASSES = [Array, ArrayBuffer, Date, Error, Function, Map, Object, Promise];
+SHARED_CLASSES.push(RangeError, RegExp, Set, SyntaxError, TypeError, Uint8Array);
 /** @type {{begin(realm: any): void, readLine(): string, send(text: string): void,
  *   onStop(handler: () => void): void} | undefined} */
 const shim = Reflect.get(globalThis, Symbol.for("squall.shim"));
@@ -31,6 +39,22 @@ const nodeGlobals = Object.getOwnPropertyNames(globalThis).filter((it) => !stand
 const compiled = new Map();
 /** @type {Map<string, string>} */
 const resolved = new Map();
+/** @type {Set<string>} The identifiers in the files that have been read. */
+const words = new Set();
+
+/** Loading the TypeScript parser costs several times as much as starting Node.js, so the launchers
+ * of a pool share its results. @param {string} source */
+function stripTypes(source) {
+  const hash = require("node:crypto").createHash("sha256").update(source).digest("hex");
+  const cached = path.join(__dirname, `${hash}.js`);
+  if (fs.existsSync(cached)) return fs.readFileSync(cached, "utf8");
+
+  const stripped = nodeModule.stripTypeScriptTypes(source);
+  const partial = path.join(fs.mkdtempSync(cached), "partial");
+  fs.writeFileSync(partial, stripped);
+  fs.renameSync(partial, cached);
+  return stripped;
+}
 
 /** Reads a file once. It is an ES module if it does not compile as CommonJS.
  * @param {string} filename */
@@ -38,8 +62,9 @@ function compile(filename) {
   let file = compiled.get(filename);
   if (file) return file;
   let source = fs.readFileSync(filename, "utf8").replace(/^#!.*/, "");
-  if (/\.[cm]?ts$/.test(filename)) source = nodeModule.stripTypeScriptTypes(source);
+  if (/\.[cm]?ts$/.test(filename)) source = stripTypes(source);
   if (filename.endsWith(".json")) source = `module.exports = ${source}`;
+  for (const word of source.match(/[\w$]+/g) ?? []) words.add(word);
   file = { source };
   try {
     const wrapped = `(function (exports, require, module, __filename, __dirname) {${source}\n})`;
@@ -58,17 +83,55 @@ function resolve(specifier, parent) {
   return /** @type {string} */ (resolved.get(key));
 }
 
+/** @type {Copy | null} */
+let current = null;
 let heldOutput = "";
+let isStarting = false;
+const input = Buffer.alloc(READ_BYTES);
+const decoder = new StringDecoder();
+
+// Without a shim, the pipes are used directly: a stream would cost more than a typical turn.
+
+/** @param {string} text */
+function write(text) {
+  const written = fs.writeSync(1, text);
+  if (written < Buffer.byteLength(text)) fs.writeFileSync(1, Buffer.from(text).subarray(written));
+}
+
+function readLines() {
+  let text = "";
+  while (!text.endsWith("\n")) {
+    const length = fs.readSync(0, input, 0, READ_BYTES, null);
+    if (length === 0) process.exit();
+    text += decoder.write(input.subarray(0, length));
+  }
+  return text;
+}
 
 /** Each write to the pipe costs two context switches. @param {string} text */
 function writeAtEndOfTurn(text) {
   heldOutput += text;
-  const endsTurn = heldOutput.includes('"turn"');
-  if (heldOutput.endsWith("\n") && (endsTurn || heldOutput.length > HELD_OUTPUT_MAX)) {
-    process.stdout.write(heldOutput);
+  const endsTurn = text.includes(END_OF_TURN);
+  if (endsTurn || heldOutput.length > HELD_OUTPUT_MAX) {
+    write(heldOutput);
     heldOutput = "";
   }
+  if (endsTurn && !isStarting) process.nextTick(serveTurn);
   return true;
+}
+
+/** Makes `instanceof` in a context accept the objects that Node.js creates. @param {any} realm */
+function acceptSharedInstances(realm) {
+  const hasInstance = Function.prototype[Symbol.hasInstance];
+  for (const shared of SHARED_CLASSES) {
+    const own = realm[shared.name];
+    Object.defineProperty(own, Symbol.hasInstance, {
+      /** @param {unknown} object */
+      value(object) {
+        return hasInstance.call(this, object) || (this === own && object instanceof shared);
+      },
+    });
+  }
 }
 
 /** One run of the script. */
@@ -76,8 +139,13 @@ class Copy {
   /** @param {string} request a line that begins with START */
   constructor(request) {
     const { cwd, env } = JSON.parse(request.slice(START.length));
-    if (cwd) process.chdir(cwd);
-    Object.assign(process.env, env);
+    process.chdir(cwd);
+    for (const [name, value] of Object.entries(env)) {
+      if (value === null) delete process.env[name];
+      else process.env[name] = value;
+    }
+    Reflect.get(process, Symbol.for("squall.syncs"))?.begin(env.SQUALL_SYNC_LOG);
+
     this.stdin = Object.assign(new EventEmitter(), { setEncoding() {} });
     const stdout = { write: writeAtEndOfTurn, on() {} };
     const own = {
@@ -89,21 +157,34 @@ class Copy {
       listenerCount: () => 0,
     };
     this.process = Object.create(process, Object.getOwnPropertyDescriptors(own));
-    const globals = {
+    for (const name of ["config", "execArgv", "release", "versions"]) {
+      sharedState.watch(Reflect.get(process, name), words);
+    }
+
+    // In older versions, each access to a global passes through an interceptor.
+    const globals = vm.createContext(vm.constants?.DONT_CONTEXTIFY ?? {});
+    const realm = vm.runInContext("globalThis", globals);
+    const streams = { stdout: this.process.stdout, stderr: process.stderr, ignoreErrors: false };
+    const replaced = {
+      global: realm,
       process: this.process,
-      console: new Console(shim ? process.stdout : process.stderr, process.stderr),
+      console: new Console(streams),
       performance: shim ? performance : { now: () => performance.now() },
     };
-    for (const name of nodeGlobals.filter((it) => !(it in globals) && it !== "global")) {
+    Object.assign(globals, replaced);
+    for (const name of nodeGlobals.filter((it) => !(it in replaced))) {
       // Node.js loads many of its globals on first use.
       const set = (/** @type {unknown} */ value) =>
         Object.defineProperty(globals, name, { value, writable: true });
-      const get = () => Reflect.get(globalThis, name);
+      const get = () => {
+        const value = Reflect.get(globalThis, name);
+        sharedState.watch(value, words);
+        return value;
+      };
       Object.defineProperty(globals, name, { get, set, configurable: true });
     }
-    this.context = vm.createContext(globals);
-    const realm = vm.runInContext("globalThis", this.context);
-    Object.assign(globals, { global: realm });
+    this.context = globals;
+    acceptSharedInstances(realm);
     shim?.begin(realm);
     /** @type {Map<string, {exports: any}>} */
     this.commonJs = new Map();
@@ -129,6 +210,7 @@ class Copy {
       const shared = name.replace("node:", "") === "process" ? this.process : require(name);
       const isCopied = typeof shared === "object" && shared !== this.process;
       module.exports = isCopied ? { ...shared } : shared;
+      if (shared !== this.process) sharedState.watch(shared, words);
       return module.exports;
     }
     const load = (/** @type {string} */ specifier) => this.require(resolve(specifier, name));
@@ -170,26 +252,33 @@ class Copy {
   }
 }
 
-function serve() {
-  /** @type {Copy | null} */
-  let copy = null;
-  let request = "";
-  process.stdin.setEncoding("utf8");
-  process.stdin.on("end", () => process.exit());
-  // squall sends a control line only while it is not waiting for a turn, so chunks are never mixed.
-  process.stdin.on("data", async (/** @type {string} */ chunk) => {
-    if (chunk === STOP) {
-      copy = null;
-      heldOutput = "";
-      process.stdout.write(ENDED);
-    } else if (copy) {
-      copy.stdin.emit("data", chunk);
-    } else if ((request += chunk).endsWith("\n")) {
-      [copy, request] = [new Copy(request), ""];
-      await copy.run();
-      process.stdout.write(STARTED);
-    }
+/** squall replaces a launcher that exits instead of reporting the end of its copy. */
+function exitIfStateIsLeft() {
+  if (sharedState.hasChanged()) process.exit();
+}
+
+async function startCopy() {
+  isStarting = true;
+  current = new Copy(readLines());
+  await current.run();
+
+  // As in a process of its own, the script's pending promises settle before it gets any input.
+  setImmediate(() => {
+    isStarting = false;
+    write(STARTED);
+    serveTurn();
   });
+}
+
+/** squall sends a control line only while it is not waiting for a turn. */
+function serveTurn() {
+  const lines = readLines();
+  if (lines !== STOP) return void current?.stdin.emit("data", lines);
+
+  heldOutput = "";
+  exitIfStateIsLeft();
+  write(ENDED);
+  startCopy();
 }
 
 if (shim) {
@@ -200,10 +289,11 @@ if (shim) {
     copy.run();
   };
   shim.onStop(() => {
+    exitIfStateIsLeft();
     shim.send(ENDED);
     start();
   });
   start();
 } else {
-  serve();
+  startCopy();
 }

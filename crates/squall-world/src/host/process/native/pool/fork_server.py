@@ -1,13 +1,14 @@
 """Starts copies of a Python script by forking: fork_server.py SCRIPT [ARG...].
 
 The server imports squall's library and the standard modules that the script needs. It compiles the
-script's own modules but never runs them, so each copy starts with their initial state. launcher.rs
-describes the protocol. If squall_reuse.py finds it safe, the copies run without a fork.
+script's own modules but never runs them, so each copy starts with their initial state. It then
+forks a launcher for each node. template.rs and launcher.rs describe the protocols. In a hunt, the
+copies run without a further fork if squall_reuse.py finds that safe.
 """
 
 from __future__ import annotations
 
-import ast
+import _socket  # `socket` takes several times as long to import
 import dis
 import gc
 import importlib
@@ -18,10 +19,15 @@ import sys
 import types
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
 
-import squall_coverage
-import squall_reuse
+IS_HUNT = "SQUALL_HUNT" in os.environ
+if IS_HUNT:
+    import ast
+
+    import squall_coverage
+    import squall_reuse
 
 START = b"#squall start "
+INT_BYTES = 4  # of a process ID or a file descriptor
 COMPILED: dict[str, types.CodeType] = {}  # the script's own top-level modules, by name
 TREES: list[ast.Module] = []  # the script and those modules, apart from the library
 
@@ -53,15 +59,25 @@ def is_standard(name: str) -> bool:
     return is_built_in or bool(name and PathFinder.find_spec(name, directories))
 
 
-def prepare(path: str) -> types.CodeType:
-    """Compiles a file, and prepares the modules that it imports at its top level."""
+def compile_file(path: str) -> types.CodeType:
+    # The library's bytecode may be cached. Other files change too quickly for that cache's check.
+    if os.path.basename(path) == "squall.py":
+        code = SourceFileLoader("squall", path).get_code("squall")
+        assert code, "a source file has code"
+        return code
+
     with open(path, "rb") as file:
         source: bytes | ast.Module = file.read()
-    if os.path.basename(path) != "squall.py":
+    if IS_HUNT:
         source = ast.parse(source, path)
         squall_coverage.instrument(source, os.path.basename(path))
         TREES.append(source)
-    code = compile(source, path, "exec", dont_inherit=True)
+    return compile(source, path, "exec", dont_inherit=True)
+
+
+def prepare(path: str) -> types.CodeType:
+    """Compiles a file, and prepares the modules that it imports at its top level."""
+    code = compile_file(path)
     names = [it.argval for it in dis.get_instructions(code) if it.opname == "IMPORT_NAME"]
     for name in names:
         own = os.path.join(sys.path[0], name + ".py")
@@ -76,7 +92,32 @@ def prepare(path: str) -> types.CodeType:
     return code
 
 
-def read_request() -> str | None:
+def fork_launchers() -> None:
+    """Serves as a template. Returns only in a new launcher, which has its own standard streams."""
+    control = _socket.socket(fileno=posix.dup(0))
+    while True:
+        request, ancillary, *_ = control.recvmsg(INT_BYTES, _socket.CMSG_SPACE(3 * INT_BYTES))
+        if not request:
+            os._exit(0)
+        if not ancillary:
+            os.waitpid(int.from_bytes(request, "little"), 0)
+            control.sendall(request)
+            continue
+
+        launcher = os.fork()
+        for target, stream in enumerate(memoryview(ancillary[0][2]).cast("i")):
+            if launcher == 0:
+                posix.dup2(stream, target)
+            posix.close(stream)
+        if launcher == 0:
+            return control.close()
+
+        # The launcher gets its first request, and thus forks, only after this response.
+        posix.setpgid(launcher, launcher)
+        control.sendall(launcher.to_bytes(INT_BYTES, "little"))
+
+
+def read_request() -> str:
     """Waits for a request, applies its environment, and returns its working directory."""
     line = b""
     while not line.endswith(b"\n"):
@@ -90,7 +131,7 @@ def read_request() -> str | None:
     return request["cwd"]
 
 
-def fork_for_each_request() -> str | None:
+def fork_for_each_request() -> str:
     """Returns the working directory, in the child only."""
     while True:
         cwd = read_request()
@@ -105,21 +146,22 @@ def main() -> None:
     del sys.argv[0]
     sys.path[0] = os.path.dirname(os.path.realpath(sys.argv[0]))
     code = prepare(sys.argv[0])
-    squall_coverage.start()
+    if IS_HUNT:
+        squall_coverage.start()
     sys.meta_path.insert(0, CompiledLoader)  # type: ignore[arg-type]
     sys.modules["squall_fork_server"] = sys.modules["__main__"]  # keeps these globals alive
     # Older copies of the library read their environment only on import.
     is_preloaded = "squall" in COMPILED and "_begin_incarnation" in COMPILED["squall"].co_names
     shim = sys.modules.get("squall_shim")
     library = importlib.import_module("squall") if is_preloaded and not shim else None
-    is_reusable = squall_reuse.ends_with_run(TREES[0]) and all(
-        squall_reuse.is_self_contained(tree, COMPILED) for tree in TREES
-    )
+    is_reusable = IS_HUNT and squall_reuse.is_reusable(TREES, COMPILED)
+    names = squall_reuse.mentioned_names(TREES) if is_reusable else set()
     TREES.clear()
 
-    def run_copy(cwd: str | None, pid: int) -> None:
-        if cwd:
-            os.chdir(cwd)
+    def run_copy(cwd: str, pid: int) -> None:
+        os.chdir(cwd)
+        if syncs := sys.modules.get("squall_hooks.syncs"):
+            syncs.begin(os.environ["SQUALL_SYNC_LOG"])
         if shim:
             shim.escapes.allows_fork = False
             shim.begin()
@@ -131,12 +173,14 @@ def main() -> None:
         exec(code, vars(script))  # noqa: S102
 
     gc.freeze()  # so that collections neither scan nor copy the server's pages
-    if library and is_reusable:
-        own_modules = {"__main__", *COMPILED} - {"squall"}
-        squall_reuse.serve(library, own_modules, lambda: run_copy(read_request(), 0))
-        return
     if shim:
         shim.escapes.allows_fork = True
+    fork_launchers()
+
+    if library and is_reusable:
+        own_modules = {"__main__", *COMPILED} - {"squall"}
+        squall_reuse.serve(library, own_modules, names, lambda: run_copy(read_request(), 0))
+        return
     run_copy(fork_for_each_request(), posix.getpid())
 
 

@@ -1,11 +1,11 @@
 //! Launchers: interpreters that stay running, and start a fresh copy of a script on request.
 //!
-//! Python forks unless the script is self-contained, and Node.js creates a new JavaScript context.
+//! Python forks, unless a hunt finds the script self-contained, and Node.js creates a new context.
 //! Both load the script's own modules anew each time, so no state carries over. The copy uses the
 //! launcher's pipes:
 //!
 //! ```text
-//! squall    #squall start {"cwd":…,"env":{…}}
+//! squall    #squall start {"cwd":…,"env":{…}}   null removes a variable
 //! launcher  #squall started PID          0 if the copy is not a process of its own
 //!           …                            the node's messages
 //! squall    #squall stop                 or SIGKILL, if there is a PID
@@ -16,10 +16,15 @@ use std::ffi::OsString;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use serde_json::{Map, Value, json};
+
 use super::super::ProcessSpec;
 use super::super::interpreter::resolve_script_interpreter;
 use crate::host::process::language::first_line;
-use crate::host::process::start::find_in_path;
+use crate::host::process::start::{HASH_SEED_VARIABLE, HUNT_VARIABLE, find_in_path};
+
+/// The course's hooks are installed only if this is set, but each copy has its own path in it.
+const SYNC_LOG_VARIABLE: &str = "SQUALL_SYNC_LOG";
 
 pub(super) struct Launcher {
     /// The interpreter's name, without a version number.
@@ -29,6 +34,18 @@ pub(super) struct Launcher {
     files: &'static [(&'static str, &'static str)],
     /// The number of copies after which the launcher is replaced, to bound what it leaks.
     pub(super) starts_max: u32,
+    /// Whether the command starts a [template](super::template) instead of a launcher.
+    pub(super) has_template: bool,
+    /// The variables of a spec that may differ between the copies of one launcher.
+    copy_variables: &'static [&'static str],
+}
+
+/// The command that starts the launchers of one program.
+pub(super) struct LaunchCommand {
+    pub(super) launcher: &'static Launcher,
+    program: PathBuf,
+    args: Vec<OsString>,
+    directory: PathBuf,
 }
 
 static LAUNCHERS: [Launcher; 2] = [
@@ -41,19 +58,26 @@ static LAUNCHERS: [Launcher; 2] = [
             ("squall_reuse.py", include_str!("squall_reuse.py")),
         ],
         starts_max: 5_000,
+        has_template: true,
+        copy_variables: &[],
     },
     Launcher {
         interpreter: "node",
         flags: &["--experimental-vm-modules", "--no-warnings"],
-        files: &[("context_server.cjs", include_str!("context_server.cjs"))],
+        files: &[
+            ("context_server.cjs", include_str!("context_server.cjs")),
+            ("shared_state.cjs", include_str!("shared_state.cjs")),
+        ],
         starts_max: 1_000,
+        has_template: false,
+        copy_variables: &[HASH_SEED_VARIABLE, HUNT_VARIABLE, "SQUALL_ASSERTIONS"],
     },
 ];
 
-impl Launcher {
-    /// Returns the launcher for a program and the command that starts it, after writing its source
-    /// to `dir`. Returns `None` for other languages, and if the interpreter is given flags.
-    pub(super) fn for_spec(spec: &ProcessSpec, dir: &Path) -> Option<(&'static Self, ProcessSpec)> {
+impl LaunchCommand {
+    /// Returns the command for a program, after writing its launcher's source to `dir`. Returns
+    /// `None` for other languages, and if the interpreter is given flags.
+    pub(super) fn for_spec(spec: &ProcessSpec, dir: &Path) -> Option<Self> {
         let (interpreter, arguments) = split_command(spec)?;
         let (launcher, program) = interpreter;
         let file = dir.join(launcher.files[0].0);
@@ -64,10 +88,59 @@ impl Launcher {
         }
         let flags = launcher.flags.iter().map(OsString::from);
         let args = flags.chain([file.into()]).chain(arguments).collect();
-        let directory = spec.directory.clone().or_else(|| Some(dir.to_owned()));
-        Some((launcher, ProcessSpec { program, args, directory, ..spec.clone() }))
+        let directory = spec.directory.clone().unwrap_or_else(|| dir.to_owned());
+        Some(Self { launcher, program, args, directory })
     }
 
+    pub(super) fn to_spec(&self, copy: &ProcessSpec) -> ProcessSpec {
+        ProcessSpec {
+            program: self.program.clone(),
+            args: self.args.clone(),
+            directory: Some(self.directory.clone()),
+            ..copy.clone()
+        }
+    }
+
+    /// Returns a text that is equal for all specs that one launcher can start.
+    pub(super) fn identity(&self, spec: &ProcessSpec) -> String {
+        let hash_seed = (HASH_SEED_VARIABLE.into(), spec.hash_seed().into());
+        let mut identity = format!("{:?}", (&self.program, &self.args, &self.directory));
+        for (name, value) in spec.env.iter().chain([&hash_seed]) {
+            if name == SYNC_LOG_VARIABLE {
+                identity.push_str(SYNC_LOG_VARIABLE);
+            } else if !self.launcher.copy_variables.iter().any(|it| name == it) {
+                identity.push_str(&format!("{name:?}={value:?}"));
+            }
+        }
+        identity
+    }
+
+    /// Returns the line that starts a copy, unless a path is not UTF-8.
+    pub(super) fn start_request(
+        &self,
+        spec: &ProcessSpec,
+        variables: &[(&str, String)],
+    ) -> Option<String> {
+        let mut env = Map::new();
+        for name in self.launcher.copy_variables {
+            env.insert((*name).to_owned(), Value::Null);
+        }
+        for (name, value) in &spec.env {
+            let name = name.to_str()?;
+            if name == SYNC_LOG_VARIABLE || env.contains_key(name) {
+                env.insert(name.to_owned(), value.to_str()?.into());
+            }
+        }
+
+        let data = std::path::absolute(&spec.data).ok()?;
+        env.insert("SQUALL_DATA".to_owned(), data.to_str()?.into());
+        env.extend(variables.iter().map(|(name, value)| ((*name).to_owned(), json!(value))));
+        let cwd = std::path::absolute(spec.working_dir()).ok()?;
+        Some(format!("#squall start {}\n", json!({ "cwd": cwd.to_str()?, "env": env })))
+    }
+}
+
+impl Launcher {
     fn for_interpreter(interpreter: &Path) -> Option<&'static Self> {
         let name = interpreter.file_name()?.to_str()?;
         let name = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');

@@ -1,4 +1,4 @@
-//! Cheap processes for the many short runs of a search, in virtual time.
+//! Cheap processes for the many short runs of a check or a search, in virtual time.
 //!
 //! A [`ProcessHost`](super::ProcessHost) diagnoses everything that a program can get wrong, and
 //! pays for that in every run: a guard, a poller thread, and an interpreter for each incarnation.
@@ -6,15 +6,23 @@
 //! outlive runs. It handles only programs that behave. When one exits, hangs or keeps its own time,
 //! the run is abandoned, and the caller must repeat it with ordinary hosts.
 
+mod channel;
 mod launcher;
+mod template;
 mod transport;
 mod worker;
 
 use std::fmt;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, Weak};
 
+use rustix::process::Pid;
+
+pub(super) use self::channel::PooledChannel;
+use self::launcher::LaunchCommand;
+use self::template::Template;
 use self::transport::PooledTransport;
 use self::worker::Worker;
 use super::child::lock;
@@ -30,21 +38,35 @@ const IDLE_MAX: usize = 64;
 const MEMORY_DIR: &str = "/dev/shm";
 const MEMORY_DIR_BYTES_MIN: u64 = 1 << 30;
 
-/// The processes for consecutive runs. Dropping the pool and its hosts kills them.
-pub struct ProcessPool(Arc<PoolState>);
+/// The processes for consecutive runs. Dropping the pool, its shares and its hosts kills them.
+pub struct ProcessPool {
+    state: Arc<PoolState>,
+    is_abandoned: Arc<AtomicBool>,
+}
 
 struct PoolState {
+    /// The directory for the launchers' source files.
+    dir: PathBuf,
+    uses_launchers: bool,
+    /// The launcher of each program that has been started, if it has one.
+    commands: Mutex<Vec<(ProcessSpec, Option<Arc<LaunchCommand>>)>>,
+    /// Each template lives as long as one of its launchers, whose identity is the key.
+    templates: Mutex<Vec<(String, Weak<Template>)>>,
+    idle: Mutex<Vec<Worker>>,
+    cleanup: Arc<Cleanup>,
+}
+
+/// Kills the processes that are left when the pool is dropped, or when squall dies.
+struct Cleanup {
     /// The mark of all processes.
     run_id: String,
     guard: Mutex<Option<Guard>>,
-    /// The directory for the launchers' source files.
-    dir: PathBuf,
-    idle: Mutex<Vec<Worker>>,
-    uses_launchers: bool,
-    is_abandoned: AtomicBool,
 }
 
 impl ProcessPool {
+    /// Whether a pool starts programs faster than ordinary hosts do on this platform.
+    pub const IS_FASTER: bool = true;
+
     /// Creates a pool that may write files to `dir`. Unless `uses_launchers` is set, every
     /// incarnation is a new process, even if it is interpreted.
     #[must_use]
@@ -52,23 +74,58 @@ impl ProcessPool {
         raise_open_file_limit();
         let run_id = mark::new_run_id();
         guard.iter_mut().for_each(|guard| guard.register_run(&run_id));
-        Self(Arc::new(PoolState {
-            run_id,
-            guard: Mutex::new(guard),
+        let state = PoolState {
             dir: dir.to_owned(),
-            idle: Mutex::default(),
             uses_launchers,
-            is_abandoned: AtomicBool::new(false),
-        }))
+            commands: Mutex::default(),
+            templates: Mutex::default(),
+            idle: Mutex::default(),
+            cleanup: Arc::new(Cleanup { run_id, guard: Mutex::new(guard) }),
+        };
+        Self { state: Arc::new(state), is_abandoned: Arc::default() }
+    }
+
+    /// Returns a pool with the same launchers, for runs that are abandoned independently.
+    #[must_use]
+    pub fn share(&self) -> Self {
+        Self { state: Arc::clone(&self.state), is_abandoned: Arc::default() }
     }
 
     /// Creates the host for one node. Its stderr is scanned for exceptions, but not saved.
     #[must_use]
     pub fn create_host(&self, spec: ProcessSpec, place: &HostIdentity) -> Box<dyn Host> {
-        let transport = PooledTransport::new(Arc::clone(&self.0));
-        let node =
-            NodeInfo { actor: place.actor, name: place.name.clone(), language: Language::Unknown };
-        Box::new(TurnHost::new(transport, spec, node, Log::new(Box::new(std::io::sink()))))
+        Box::new(self.new_host(spec, place, Box::new(io::sink())))
+    }
+
+    /// Creates a host that records the node's stderr and input, as a
+    /// [`ProcessHost`](super::ProcessHost) does.
+    #[must_use]
+    pub fn create_recorded_host(
+        &self,
+        spec: ProcessSpec,
+        identity: &HostIdentity,
+        log: Box<dyn Write + Send>,
+        input_log: Box<dyn Write + Send>,
+    ) -> Box<dyn Host> {
+        let mut host = self.new_host(spec, identity, log);
+        host.input_log = Some(Log::new(input_log));
+        Box::new(host)
+    }
+
+    fn new_host(
+        &self,
+        spec: ProcessSpec,
+        identity: &HostIdentity,
+        log: Box<dyn Write + Send>,
+    ) -> TurnHost<PooledTransport> {
+        let node = NodeInfo {
+            actor: identity.actor,
+            name: identity.name.clone(),
+            language: Language::Unknown,
+        };
+        let mut log = Log::new(log);
+        log.is_rate_limited = false;
+        TurnHost::new(PooledTransport::new(self), spec, node, log)
     }
 
     /// Frees the calling thread, which running a pooled World has pinned to one CPU.
@@ -96,11 +153,45 @@ impl ProcessPool {
     /// Returns whether a run was abandoned since the last call. Its report is then meaningless.
     #[must_use]
     pub fn take_abandoned_flag(&self) -> bool {
-        self.0.is_abandoned.swap(false, Ordering::Relaxed)
+        self.is_abandoned.swap(false, Ordering::Relaxed)
     }
 }
 
 impl PoolState {
+    fn launch_command(&self, spec: &ProcessSpec) -> Option<Arc<LaunchCommand>> {
+        if !self.uses_launchers {
+            return None;
+        }
+
+        let is_same = |it: &ProcessSpec| {
+            it.program == spec.program && it.args == spec.args && it.directory == spec.directory
+        };
+        let mut commands = lock(&self.commands);
+        if let Some((_, command)) = commands.iter().find(|(known, _)| is_same(known)) {
+            return command.clone();
+        }
+        let command = LaunchCommand::for_spec(spec, &self.dir).map(Arc::new);
+        commands.push((spec.clone(), command.clone()));
+        command
+    }
+
+    fn template(
+        &self,
+        identity: &str,
+        spawn: impl FnOnce() -> Option<Template>,
+    ) -> Option<Arc<Template>> {
+        let mut templates = lock(&self.templates);
+        templates.retain(|(_, template)| template.strong_count() > 0);
+        let known = templates.iter().find(|(key, _)| key == identity);
+        if let Some(template) = known.and_then(|(_, template)| template.upgrade()) {
+            return Some(template);
+        }
+
+        let template = Arc::new(spawn()?);
+        templates.push((identity.to_owned(), Arc::downgrade(&template)));
+        Some(template)
+    }
+
     /// Takes the most recently used launcher that matches.
     fn take_idle(&self, matches: impl Fn(&Worker) -> bool) -> Option<Worker> {
         let mut idle = lock(&self.idle);
@@ -110,33 +201,54 @@ impl PoolState {
     /// Keeps a launcher for the next incarnation, or kills a worker that cannot be reused.
     fn release(&self, mut worker: Worker) {
         if !worker.stop() {
-            return self.discard(worker);
+            return;
         }
+
         let mut idle = lock(&self.idle);
         idle.push(worker);
         if idle.len() > IDLE_MAX {
-            self.discard(idle.remove(0));
+            // Other threads need not wait while it dies.
+            let oldest = idle.remove(0);
+            drop(idle);
+            drop(oldest);
         }
-    }
-
-    fn discard(&self, worker: Worker) {
-        let group = worker.process_group();
-        drop(worker);
-        lock(&self.guard).iter_mut().for_each(|guard| guard.unregister_group(group));
     }
 }
 
-impl Drop for PoolState {
+impl Drop for ProcessPool {
     fn drop(&mut self) {
-        std::mem::take(&mut *lock(&self.idle)).into_iter().for_each(|worker| self.discard(worker));
+        affinity::unpin_thread();
+    }
+}
+
+impl Cleanup {
+    fn register(&self, group: Pid) {
+        if let Some(guard) = &mut *lock(&self.guard) {
+            guard.register_group(group);
+        }
+    }
+
+    fn unregister(&self, group: Pid) {
+        if let Some(guard) = &mut *lock(&self.guard) {
+            guard.unregister_group(group);
+        }
+    }
+}
+
+impl Drop for Cleanup {
+    fn drop(&mut self) {
         kill_marked_processes(&self.run_id, &[]);
-        lock(&self.guard).take().into_iter().for_each(Guard::shutdown);
+        if let Some(guard) = lock(&self.guard).take() {
+            guard.shutdown();
+        }
         affinity::unpin_thread();
     }
 }
 
 impl fmt::Debug for ProcessPool {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ProcessPool").field("run", &self.0.run_id).finish_non_exhaustive()
+        f.debug_struct("ProcessPool")
+            .field("run", &self.state.cleanup.run_id)
+            .finish_non_exhaustive()
     }
 }

@@ -7,7 +7,6 @@ script keeps all its state in its own modules, and has no code that would run wh
 from __future__ import annotations
 
 import ast
-import copy
 import functools
 import gc
 import os
@@ -15,8 +14,10 @@ import posix
 import sys
 import types
 from collections.abc import Callable, Collection
+from typing import Any
 
 STOP = b"#squall stop\n"
+CONTAINERS = (list, dict, set)
 # Standard modules whose functions leave nothing behind, apart from those in UNSAFE_NAMES. The node
 # library seeds `random` for each copy.
 STATELESS_MODULES = {
@@ -35,6 +36,18 @@ class Stopped(BaseException):
     """Ends a copy while it waits for input."""
 
 
+def is_reusable(trees: list[ast.Module], own_modules: Collection[str]) -> bool:
+    """Returns whether the copies of a script, which is the first tree, can share a process."""
+    return ends_with_run(trees[0]) and all(is_self_contained(it, own_modules) for it in trees)
+
+
+def mentioned_names(trees: list[ast.Module]) -> set[str]:
+    """Returns the identifiers and string constants through which a script can reach an object."""
+    parts = [part for tree in trees for part in ast.walk(tree)]
+    fields = [getattr(part, it, None) for part in parts for it in ("id", "attr", "name", "value")]
+    return {it for it in fields if isinstance(it, str)}
+
+
 def is_self_contained(tree: ast.Module, own_modules: Collection[str]) -> bool:
     """Returns whether discarding a module discards all its state, and runs none of its code."""
     parts = list(ast.walk(tree))
@@ -49,10 +62,14 @@ def is_self_contained(tree: ast.Module, own_modules: Collection[str]) -> bool:
         elif isinstance(part, (ast.Attribute, ast.Subscript)):
             if not isinstance(part.ctx, ast.Load) and root_name(part) in imported:
                 return False
+        elif isinstance(part, ast.Name) and part.id == "type":
+            return False  # it leads to classes that the script does not name
         elif isinstance(part, (ast.Try, ast.With)) and any(map(suspends, ast.walk(part))):
             return False
         names = {getattr(part, field, None) for field in ("id", "attr", "name")}
         others = {name.split(".")[0] for name in modules}.difference(STATELESS_MODULES, own_modules)
+        # A standard module that is imported later would not be restored.
+        others |= {name for name in modules if name not in sys.modules and name not in own_modules}
         if others or names & UNSAFE_NAMES or "*" in names:
             return False
     return True
@@ -102,26 +119,41 @@ def open_descriptors() -> set[int]:
     return {int(it) for it in posix.listdir("/dev/fd") if posix.access(f"/dev/fd/{it}", os.F_OK)}
 
 
-def save_shared_state(library: types.ModuleType) -> Callable[[], None]:
+def find_shared_objects(roots: list[Any], names: set[str]) -> list[Any]:
+    """Returns the roots, and the objects that attributes with these names lead to."""
+    found = {id(it): it for it in roots}
+    pending = list(roots)
+    while pending:
+        members = getattr(pending.pop(), "__dict__", {})
+        for member in (members[name] for name in names.intersection(members)):
+            if id(member) not in found:
+                found[id(member)] = member
+                pending.append(member)
+    return list(found.values())
+
+
+def save_shared_state(library: types.ModuleType, names: set[str]) -> Callable[[], None]:
     """Returns a function that undoes the changes that a copy can still make through an alias."""
     modules = [sys.modules[name] for name in STATELESS_MODULES & sys.modules.keys()]
     classes = [it for it in vars(library).values() if isinstance(it, type)]
-    owners: list[types.ModuleType | type] = [*modules, *classes]
-    attributes = [(owner, dict(vars(owner))) for owner in owners]
-    variables = vars(os.environ)["_data"]
-    initial_variables = dict(variables)
-    path = list(sys.path)
+    roots = [library, *modules, *classes, vars(os.environ)["_data"], sys.path, sys.argv]
+    roots += [it for it in vars(library).values() if type(it) in CONTAINERS]
+    shared = find_shared_objects(roots, names)
+    attributes = [(it, dict(vars(it))) for it in shared if hasattr(it, "__dict__")]
+    containers = [(it, it.copy()) for it in shared if type(it) in CONTAINERS]
 
     def restore() -> None:
-        variables.clear()
-        variables.update(initial_variables)
-        sys.path[:] = path
+        for container, contents in containers:
+            if container != contents:
+                refill = container.extend if isinstance(container, list) else container.update
+                container.clear()
+                refill(contents)
         for owner, initial in attributes:
             if vars(owner) == initial:
                 continue
             for name in vars(owner).keys() - initial.keys():
                 # A submodule is bound to its package only by the first import.
-                if f"{owner.__name__}.{name}" not in sys.modules:
+                if f"{getattr(owner, '__name__', '')}.{name}" not in sys.modules:
                     delattr(owner, name)
             for name, value in initial.items():
                 if vars(owner).get(name) is not value:
@@ -130,21 +162,17 @@ def save_shared_state(library: types.ModuleType) -> Callable[[], None]:
     return restore
 
 
-def serve(library: types.ModuleType, own_modules: set[str], run_copy: Callable[[], None]) -> None:
+def serve(
+    library: types.ModuleType, own_modules: set[str], names: set[str], run_copy: Callable[[], None]
+) -> None:
     """Calls `run_copy` again each time that squall stops it."""
     library.Node._wait = read_input
     cache_dataclass_methods()
-    is_state = {name: type(value) in (list, dict, set) for name, value in vars(library).items()}
-    containers = [name for name in is_state if is_state[name] and name != "__builtins__"]
-    initial = dict(vars(library))
-    arguments = list(sys.argv)
-    restore_shared_state = save_shared_state(library)
+    restore_shared_state = save_shared_state(library, names)
     null = posix.open(os.devnull, os.O_RDWR)
     inherited = open_descriptors()
     while True:
-        vars(library).update(initial, **{name: copy.copy(initial[name]) for name in containers})
         restore_shared_state()
-        sys.argv[:] = arguments
         try:
             return run_copy()
         except Stopped:

@@ -1,23 +1,26 @@
 //! A process of the pool: a launcher, or a single incarnation of a program that has none.
 
 use std::io::{self, Read, Write};
+use std::os::fd::{AsFd, OwnedFd};
 use std::process::Child;
+use std::sync::Arc;
 use std::time::Duration;
 
 use mio::unix::pipe::{Receiver, Sender};
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::process::{Pid, Signal, getpgid, kill_process, kill_process_group};
-use serde_json::{Map, Value, json};
 
-use super::super::child::lock;
 use super::super::poller::READ_BYTES;
 use super::super::{ProcessSpec, SpawnMode, affinity, now};
-use super::PoolState;
-use super::launcher::Launcher;
+use super::launcher::LaunchCommand;
+use super::template::Template;
+use super::{Cleanup, PoolState};
 use crate::host::process::turn_host::{OutputReceiver, Stream};
 
 /// Timeout for a launcher's response, which may include the start of its interpreter.
-const CONTROL_TIMEOUT: Duration = Duration::from_secs(15);
+pub(super) const CONTROL_TIMEOUT: Duration = Duration::from_secs(15);
+/// A copy that prints more before its launcher responds is abandoned.
+const EARLY_BYTES_MAX: usize = 1 << 20;
 const POLL_TIMEOUT: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 
 /// How late a program's real timers may fire. Go's runtime would otherwise wake a monitoring thread
@@ -25,14 +28,18 @@ const POLL_TIMEOUT: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
 const TIMER_SLACK_NS: u64 = 3_000_000;
 
 pub(super) struct Worker {
-    child: Child,
+    owner: Owner,
+    /// The ID of the process, and of its group.
+    group: Pid,
+    cleanup: Arc<Cleanup>,
     stdin: Sender,
     stdout: Receiver,
     stderr: Receiver,
     buffer: Vec<u8>,
     /// The output of a new copy that arrived with the launcher's response, such as an assertion.
     early_output: Vec<u8>,
-    /// The command, its environment and the hash seed, which are the same for all copies.
+    early_log: Vec<u8>,
+    /// See [`LaunchCommand::identity`].
     identity: String,
     /// How many more copies the launcher may start. `None` if this is not a launcher.
     starts_left: Option<u32>,
@@ -42,6 +49,12 @@ pub(super) struct Worker {
     cpu: Option<usize>,
 }
 
+/// The party that reaps a worker.
+enum Owner {
+    Squall(Child),
+    Template(Arc<Template>),
+}
+
 impl Worker {
     /// Starts an incarnation with the additional environment `variables`.
     pub(super) fn start(
@@ -49,66 +62,95 @@ impl Worker {
         spec: &ProcessSpec,
         variables: &[(&str, String)],
     ) -> Option<Self> {
-        let identity = format!("{:?}", (&spec.program, &spec.args, &spec.env, spec.hash_seed()));
-        let idle = pool.take_idle(|it| it.identity == identity);
-        let mut worker = idle.or_else(|| Self::spawn(pool, spec, variables, identity))?;
-        // The pool may have moved to another thread.
-        if worker.cpu.is_none() || worker.cpu != affinity::pinned_cpu() {
-            affinity::pin_process(worker.process_group());
-            worker.cpu = affinity::pinned_cpu();
+        // A new process inherits the CPU of this thread.
+        affinity::pin_thread();
+        let cpu = affinity::pinned_cpu();
+        let Some(command) = pool.launch_command(spec) else {
+            return Self::spawn(pool, spec, variables);
+        };
+
+        let identity = command.identity(spec);
+        let mut worker = pool
+            .take_idle(|it| it.cpu == cpu && it.identity == identity)
+            .or_else(|| pool.take_idle(|it| it.identity == identity))
+            .or_else(|| Self::start_launcher(pool, &command, spec, variables))?;
+        if worker.cpu != cpu {
+            affinity::pin_process(worker.group);
+            worker.cpu = cpu;
         }
-        if worker.starts_left.is_some() && worker.start_incarnation(spec, variables).is_none() {
-            pool.discard(worker);
-            return None;
-        }
+
+        let request = command.start_request(spec, variables)?;
+        worker.forked_pid =
+            Pid::from_raw(worker.send_control_request(&request, "#squall started ")?.parse().ok()?);
+        worker.starts_left = worker.starts_left.map(|left| left - 1);
         Some(worker)
     }
 
-    fn spawn(
+    fn start_launcher(
         pool: &PoolState,
-        spec: &ProcessSpec,
+        command: &LaunchCommand,
+        copy: &ProcessSpec,
         variables: &[(&str, String)],
-        identity: String,
     ) -> Option<Self> {
-        let launcher = pool.uses_launchers.then(|| Launcher::for_spec(spec, &pool.dir)).flatten();
-        let command = launcher.as_ref().map_or(spec, |(_, command)| command);
+        let identity = command.identity(copy);
+        let spec = command.to_spec(copy);
+        let mut worker = if command.launcher.has_template {
+            let spawn = || Template::spawn(&pool.cleanup, &spec, variables);
+            Self::fork(pool, pool.template(&identity, spawn)?)?
+        } else {
+            Self::spawn(pool, &spec, variables)?
+        };
+
+        worker.identity = identity;
+        worker.starts_left = Some(command.launcher.starts_max);
+        Some(worker)
+    }
+
+    fn spawn(pool: &PoolState, spec: &ProcessSpec, variables: &[(&str, String)]) -> Option<Self> {
         set_timer_slack(TIMER_SLACK_NS);
-        let spawned = command.spawn((&pool.run_id, SpawnMode::AmongOthers), variables);
+        let spawned = spec.spawn((&pool.cleanup.run_id, SpawnMode::AmongOthers), variables);
         set_timer_slack(0);
+
         let mut child = spawned.ok()?;
+        let pipes =
+            [child.stdin.take()?.into(), child.stdout.take()?.into(), child.stderr.take()?.into()];
+        Self::new(pool, Pid::from_child(&child), Owner::Squall(child), pipes)
+    }
+
+    fn fork(pool: &PoolState, template: Arc<Template>) -> Option<Self> {
+        let (their_stdin, stdin) = io::pipe().ok()?;
+        let (stdout, their_stdout) = io::pipe().ok()?;
+        let (stderr, their_stderr) = io::pipe().ok()?;
+        let group =
+            template.fork([their_stdin.as_fd(), their_stdout.as_fd(), their_stderr.as_fd()])?;
+        Self::new(
+            pool,
+            group,
+            Owner::Template(template),
+            [stdin.into(), stdout.into(), stderr.into()],
+        )
+    }
+
+    fn new(pool: &PoolState, group: Pid, owner: Owner, pipes: [OwnedFd; 3]) -> Option<Self> {
+        pool.cleanup.register(group);
+        let [stdin, stdout, stderr] = pipes;
         let worker = Self {
-            stdin: child.stdin.take()?.into(),
-            stdout: child.stdout.take()?.into(),
-            stderr: child.stderr.take()?.into(),
-            child,
+            owner,
+            group,
+            cleanup: Arc::clone(&pool.cleanup),
+            stdin: stdin.into(),
+            stdout: stdout.into(),
+            stderr: stderr.into(),
             buffer: vec![0; READ_BYTES],
             early_output: Vec::new(),
-            identity,
-            starts_left: launcher.map(|(launcher, _)| launcher.starts_max),
+            early_log: Vec::new(),
+            identity: String::new(),
+            starts_left: None,
             forked_pid: None,
             cpu: None,
         };
         worker.stdin.set_nonblocking(true).ok()?;
-        lock(&pool.guard).iter_mut().for_each(|guard| guard.register_group(worker.process_group()));
         Some(worker)
-    }
-
-    fn start_incarnation(
-        &mut self,
-        spec: &ProcessSpec,
-        variables: &[(&str, String)],
-    ) -> Option<()> {
-        let data = std::path::absolute(&spec.data).ok()?;
-        let mut env: Map<String, Value> =
-            variables.iter().map(|(name, value)| ((*name).to_owned(), json!(value))).collect();
-        env.insert("SQUALL_DATA".to_owned(), json!(data.to_str()?));
-        // The launcher is already in the working directory, if the user chose one.
-        let cwd = data.to_str().filter(|_| spec.directory.is_none());
-        let request = format!("#squall start {}\n", json!({ "cwd": cwd, "env": env }));
-        self.forked_pid =
-            Pid::from_raw(self.send_control_request(&request, "#squall started ")?.parse().ok()?);
-        self.starts_left = self.starts_left.map(|left| left - 1);
-        Some(())
     }
 
     /// Ends the current copy, and returns whether the worker can start another.
@@ -118,42 +160,50 @@ impl Worker {
         }
         let request = match self.forked_pid.take() {
             // If the copy has exited, its id may belong to another process.
-            Some(copy) if getpgid(Some(copy)) != Ok(self.process_group()) => return false,
+            Some(copy) if getpgid(Some(copy)) != Ok(self.group) => return false,
             Some(copy) if kill_process(copy, Signal::KILL).is_err() => return false,
             Some(_) => "",
             None => "#squall stop\n",
         };
         let has_ended = self.send_control_request(request, "#squall ended").is_some();
         self.early_output.clear();
+        self.early_log.clear();
         has_ended
     }
 
     /// Sends a request to the launcher, and returns the rest of the line that starts with `prefix`.
-    /// The other standard output is kept for the next exchange.
+    /// The other output is kept for the next exchange.
     fn send_control_request(&mut self, request: &str, prefix: &str) -> Option<String> {
-        let (mut text, mut response) = (String::new(), None);
-        self.exchange(request.as_bytes(), CONTROL_TIMEOUT, &mut |stream, bytes, _| {
-            if stream == Stream::Stdout {
-                text.push_str(&String::from_utf8_lossy(bytes));
+        let mut text = String::new();
+        let mut log = Vec::new();
+        let mut response = None;
+        self.exchange(&mut request.as_bytes(), CONTROL_TIMEOUT, &mut |stream, bytes, _| {
+            match stream {
+                Stream::Stdout => text.push_str(&String::from_utf8_lossy(bytes)),
+                Stream::Stderr => log.extend_from_slice(bytes),
             }
             let line = text.split_once(prefix).and_then(|(_, rest)| rest.split_once('\n'));
             response = line.map(|(line, _)| line.to_owned());
-            response.is_some()
+            response.is_some() || text.len() + log.len() > EARLY_BYTES_MAX
         })
         .ok()?;
         let (before, rest) = text.split_once(prefix)?;
         self.early_output = [before, rest.split_once('\n')?.1].concat().into_bytes();
+        self.early_log = log;
         response
     }
 
     /// Writes `input`, and passes the output to `receive` until that returns `true`.
     pub(super) fn exchange(
         &mut self,
-        mut input: &[u8],
+        input: &mut &[u8],
         timeout: Duration,
         receive: OutputReceiver<'_>,
     ) -> io::Result<()> {
         let (begun, early) = (now(), std::mem::take(&mut self.early_output));
+        if !self.early_log.is_empty() {
+            receive(Stream::Stderr, &std::mem::take(&mut self.early_log), begun);
+        }
         // It precedes the input, so it can end the exchange only by being wrong.
         if !early.is_empty() && receive(Stream::Stdout, &early, begun) {
             return Ok(());
@@ -161,7 +211,7 @@ impl Worker {
         loop {
             if !input.is_empty() {
                 match self.stdin.write(input) {
-                    Ok(written) => input = &input[written..],
+                    Ok(written) => *input = &input[written..],
                     Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
                     Err(error) => return Err(error),
                 }
@@ -188,8 +238,9 @@ impl Worker {
         }
     }
 
-    pub(super) fn process_group(&self) -> Pid {
-        Pid::from_child(&self.child)
+    /// Returns the process that runs the current copy.
+    pub(super) fn copy_id(&self) -> Pid {
+        self.forked_pid.unwrap_or(self.group)
     }
 }
 
@@ -204,8 +255,12 @@ const fn set_timer_slack(_: u64) {}
 
 impl Drop for Worker {
     fn drop(&mut self) {
-        kill_process_group(self.process_group(), Signal::KILL).ok();
-        self.child.wait().ok();
+        kill_process_group(self.group, Signal::KILL).ok();
+        match &mut self.owner {
+            Owner::Squall(child) => drop(child.wait()),
+            Owner::Template(template) => template.reap(self.group),
+        }
+        self.cleanup.unregister(self.group);
         super::super::orphans::reap_orphans();
     }
 }
