@@ -56,6 +56,7 @@ pub use run::determinism::{Divergence, compare, double_run, run_with_trace};
 pub use run::difference::Difference;
 pub use run::errors::ERRORS;
 pub use run::history::format_client_history;
+pub use run::launchers::SharedLaunchers;
 pub use run::power::{ProgramDisk, set_disk_factory};
 pub use run::programs::{
     ProcessEnvironment, build_processes, build_with_input_logs, process_spec, timer_service_env_var,

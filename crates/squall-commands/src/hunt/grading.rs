@@ -4,7 +4,8 @@ use std::time::Duration;
 
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
-use squall_workbench::RunVerdict;
+use squall_workbench::hunt::Limits;
+use squall_workbench::{CheckedRun, RunVerdict, check_run};
 
 use super::finding::SavedFinding;
 use super::report::HuntOutcome;
@@ -13,7 +14,7 @@ use super::search_until_real_time;
 use crate::cli::hunt::HuntArgs;
 use crate::obstacle::Obstacle;
 use crate::platform;
-use crate::test::DecidingRun;
+use crate::test::{DecidingRun, run_in_virtual_time};
 
 /// The verdict does not depend on shrinking, so a learner need not wait long for it.
 const SHRINK_TIME: Duration = Duration::from_secs(6);
@@ -62,6 +63,26 @@ pub fn try_find_violation(
             None => Ok(outcome.finding.map(to_run)),
         },
     })
+}
+
+/// Like [`find_violation`] for nodes, but neither shrinks nor saves the finding.
+///
+/// # Errors
+/// If the words are invalid, or the program cannot be run in virtual time.
+pub fn find_unsaved_violation(words: &[String]) -> Result<Option<CheckedRun>, Failure> {
+    let args = HuntArgs::from_words(words)?;
+    let mut request = HuntRequest::from_args(&args)?;
+    stop::install_handler();
+    let hunt = request.build_hunt(&args.test.clock)?;
+    if !hunt.uses_virtual_time() {
+        return Err(Failure::environment("the search needs virtual time"));
+    }
+
+    let mut finding = None;
+    let limits = Limits::new(request.runs.clone(), None, request.test.jobs);
+    hunt.search(&limits, stop::flag(), |run| finding = run.finding)?;
+    let Some(finding) = finding else { return Ok(None) };
+    Ok(Some(check_run(finding.plan(), run_in_virtual_time(finding.plan(), None)?)))
 }
 
 /// Returns why a hunt has neither confirmed a failure nor passed.

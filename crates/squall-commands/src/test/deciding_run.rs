@@ -5,7 +5,7 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use squall_workbench::{
-    CheckedRun, Job, RunPurpose, RunVerdict, Store, WorkerPool, check_run, shim,
+    CheckedRun, Job, RunPurpose, RunVerdict, SharedLaunchers, Store, WorkerPool, check_run, shim,
 };
 use squall_world::{ClockKind, Plan};
 
@@ -47,8 +47,13 @@ impl DecidingRun {
         args: &TestArgs,
         suspect: Option<u64>,
     ) -> Result<Self, Failure> {
-        let mut request = TestRequest::from_args(args)?;
-        request.timing = request.select_clock(&args.clock, RunPurpose::Check)?;
+        Self::find_for_request(TestRequest::for_check(args)?, suspect)
+    }
+
+    pub(super) fn find_for_request(
+        mut request: TestRequest,
+        suspect: Option<u64>,
+    ) -> Result<Self, Failure> {
         let one = request.seed.unwrap_or_else(random_seed);
         let seeds = request.seeds.clone().unwrap_or(one..one.saturating_add(1));
         let suspect = suspect.filter(|seed| seeds.contains(seed));
@@ -65,6 +70,31 @@ impl DecidingRun {
             if had_shims || !request.timing.has_shims || found.judged.word != RunVerdict::Held {
                 return Ok(found);
             }
+        }
+    }
+
+    /// Returns the plan that decides a test if all of its seeds pass.
+    ///
+    /// # Errors
+    /// If the arguments are invalid, or the program cannot be run.
+    pub fn last_plan(args: &TestArgs) -> Result<Plan, Failure> {
+        stop::install_handler();
+        let request = TestRequest::for_check(args)?;
+        let seed = request.seeds.clone().and_then(Iterator::last).or(request.seed);
+        Ok(request.generate_plan(seed.unwrap_or_else(random_seed)))
+    }
+
+    /// Runs one seed of a test, without saving it if possible.
+    ///
+    /// # Errors
+    /// If the arguments are invalid, or the program cannot be run.
+    pub fn check_seed(args: &TestArgs, seed: u64) -> Result<CheckedRun, Failure> {
+        stop::install_handler();
+        let mut request = TestRequest::for_check(args)?;
+        let plan = Arc::new(request.generate_plan(seed));
+        match SharedLaunchers::try_run(&plan) {
+            Some(report) => Ok(check_run(&plan, report)),
+            None => Ok(request.run_and_save(&|request| request.generate_plan(seed))?.judged),
         }
     }
 
@@ -93,8 +123,7 @@ impl DecidingRun {
 
     /// Runs a plan with the test's program, in virtual time if the program supports it.
     pub fn from_plan(args: &TestArgs, plan: &Plan) -> Result<Self, Failure> {
-        let mut request = TestRequest::from_args(args)?;
-        request.timing = request.select_clock(&args.clock, RunPurpose::Check)?;
+        let mut request = TestRequest::for_check(args)?;
         request.run_and_save(&|request| {
             let is_virtual = request.timing.is_virtual();
             let clock = if is_virtual { ClockKind::Virtual } else { ClockKind::Wall };
@@ -107,7 +136,7 @@ impl DecidingRun {
         })
     }
 
-    /// Describes the saved run of a hunt's finding.
+    /// Describes a saved run in virtual time, such as a hunt's finding.
     pub(crate) fn from_finding(plan: Arc<Plan>, checked: CheckedRun, dir: PathBuf) -> Self {
         let events = OnceLock::new();
         let (wall_time, why_real, has_many_seeds) = (Duration::ZERO, None, false);
@@ -148,6 +177,13 @@ impl DecidingRun {
 }
 
 impl TestRequest {
+    /// Parses a test of a lesson, and selects its clock.
+    pub(super) fn for_check(args: &TestArgs) -> Result<Self, Failure> {
+        let mut request = Self::from_args(args)?;
+        request.timing = request.select_clock(&args.clock, RunPurpose::Check)?;
+        Ok(request)
+    }
+
     /// Returns the first seed that does not pass, or the last seed if all pass.
     fn first_failing_seed(&self, seeds: &[u64]) -> Result<u64, Failure> {
         let run = |job: &Job<'_>| -> Result<u64, Failure> {
@@ -163,7 +199,10 @@ impl TestRequest {
     }
 
     /// Runs and saves a plan. If the run needs real time, rebuilds the plan and runs it again.
-    fn run_and_save(&mut self, make: &dyn Fn(&Self) -> Plan) -> Result<DecidingRun, Failure> {
+    pub(super) fn run_and_save(
+        &mut self,
+        make: &dyn Fn(&Self) -> Plan,
+    ) -> Result<DecidingRun, Failure> {
         let plan = Arc::new(make(self));
         let run_dir = Store::new(&self.store).create_run(&plan.workload, &run_dir_name())?;
         let (checked, wall_time) = execute_plan(&mut Arc::clone(&plan), &run_dir, self.log_options)

@@ -8,7 +8,7 @@ use std::sync::mpsc::{RecvTimeoutError, Sender, channel};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use squall_workbench::ProcessEnvironment;
+use squall_workbench::{ProcessEnvironment, SharedLaunchers};
 use squall_world::{ClockKind, Plan, Processes, RecordKind, Report, SpawnMode, World};
 
 use super::now;
@@ -72,6 +72,10 @@ pub fn run_in_virtual_time(
         return simulate_servers(&mut Arc::clone(plan), trace, None);
     }
     let is_repeatable = trace.is_none();
+    if is_repeatable && let Some(report) = SharedLaunchers::try_run(plan) {
+        return Ok(report);
+    }
+
     let report = run_once(plan, trace)?;
     let is_suspect = report.findings.iter().any(|(_, finding)| finding.may_be_caused_by_stall());
     if is_repeatable && is_suspect { run_once(plan, None) } else { Ok(report) }

@@ -9,6 +9,7 @@ mod nearby;
 mod program;
 pub mod report;
 mod run_rows;
+mod screening;
 mod series;
 pub(crate) mod server_report;
 mod settings;
@@ -23,7 +24,7 @@ use std::time::Duration;
 
 use squall_workbench::workloads::WORKLOADS;
 use squall_workbench::{
-    CheckedRun, ClockChoice, MinimizeOptions, RunPurpose, RunVerdict, SavedRunDir, Store,
+    CheckedRun, MinimizeOptions, RunPurpose, RunVerdict, SavedRunDir, SharedLaunchers, Store,
     check_run, has_program,
 };
 use squall_world::Plan;
@@ -42,6 +43,7 @@ pub(crate) use self::program::find_program;
 pub use self::program::outdated_nodejs_version;
 pub use self::program::resolve_command;
 pub(crate) use self::report::ReportData;
+pub use self::screening::ScreenedTests;
 pub(crate) use self::settings::{
     SettingsParser, TestRequest, check_nodes_fit_in_memory, workload_of_node,
 };
@@ -111,12 +113,9 @@ fn run_request(
     if stop::is_requested() {
         return Ok(INTERRUPTED);
     }
+    let mut _launchers = None;
     if let Some(seeds) = request.seeds.clone().filter(|_| request.settings.has_program()) {
-        while request.timing.is_virtual()
-            && let Some(next) = probe_clock_fallback(&request, seeds.start)?
-        {
-            request.timing = next;
-        }
+        _launchers = prepare_sweep(&mut request, seeds.start)?;
         if !request.timing.is_virtual() {
             request.check_real_time_allowed()?;
             return series::run(&mut request, seeds, junit);
@@ -150,11 +149,24 @@ fn warn_about_default_workload(request: &TestRequest) {
     ));
 }
 
-/// Runs a seed in virtual time. Returns the fallback if a program used its own clock.
-fn probe_clock_fallback(request: &TestRequest, seed: u64) -> Result<Option<ClockChoice>, Failure> {
-    let plan = Arc::new(request.generate_plan(seed));
-    let checked = check_run(&plan, run_in_virtual_time(&plan, None)?);
-    Ok(request.timing.fallback_after_run(&request.settings, &checked.findings)?)
+/// Runs a seed with ordinary processes, and changes the clock if a program uses its own. Returns
+/// launchers for the sweep, if they reproduce that run.
+fn prepare_sweep(request: &mut TestRequest, seed: u64) -> Result<Option<SharedLaunchers>, Failure> {
+    while request.timing.is_virtual() {
+        let plan = Arc::new(request.generate_plan(seed));
+        let checked = check_run(&plan, run_in_virtual_time(&plan, None)?);
+        if let Some(next) =
+            request.timing.fallback_after_run(&request.settings, &checked.findings)?
+        {
+            request.timing = next;
+            continue;
+        }
+
+        let launchers = SharedLaunchers::start();
+        let is_exact = SharedLaunchers::try_run(&plan).is_some_and(|it| it.hash == checked.hash);
+        return Ok(is_exact.then_some(launchers));
+    }
+    Ok(None)
 }
 
 /// Plans, executes, checks, saves and reports one run. Returns the verdict and the replay command.
@@ -256,17 +268,23 @@ pub(crate) fn execute_plan(
         platform::Recording::add_to(Arc::make_mut(plan), &checked, files);
         run_dir.write_plan(plan)?;
     }
-    run_dir.finish(&checked)?;
+    let wall = now().saturating_sub(begun);
+    save_results(plan, run_dir, &checked)?;
+    Ok((checked, wall))
+}
+
+/// Completes a run's directory, and makes it the latest one.
+fn save_results(plan: &Plan, run_dir: &SavedRunDir, checked: &CheckedRun) -> Result<(), Failure> {
+    run_dir.finish(checked)?;
     if let Some(typed) = CommandLine::current() {
         let line = typed.with_flag("--seed", &format!("0x{:x}", plan.seed)).to_line();
         // Failing to record the command is no reason to discard the run.
         fs::write(run_dir.path.join(COMMAND_FILE), line + "\n").ok();
     }
-    let wall = now().saturating_sub(begun);
-    if let Err(missing) = platform::write_diagrams(run_dir, &checked) {
+    if let Err(missing) = platform::write_diagrams(run_dir, checked) {
         print_stderr(&format!("squall: {missing}"));
     }
-    Ok((checked, wall))
+    Ok(())
 }
 
 /// Returns a random seed, for when none was given. The seed is always printed.

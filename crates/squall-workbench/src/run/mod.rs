@@ -7,6 +7,7 @@ pub(crate) mod determinism;
 pub(crate) mod difference;
 pub(crate) mod errors;
 pub(crate) mod history;
+pub(crate) mod launchers;
 pub(crate) mod overload;
 pub(crate) mod power;
 pub(crate) mod programs;
@@ -59,6 +60,12 @@ fn build_with(
 /// # Errors
 /// If the plan refers to something that does not exist.
 pub fn run(plan: &Arc<Plan>, sink: Option<Box<dyn Write>>) -> Result<Report, RunError> {
+    if sink.is_none()
+        && let Some(report) = launchers::SharedLaunchers::try_run(plan)
+    {
+        return Ok(report);
+    }
+
     let mut world = build(plan)?;
     if let Some(sink) = sink {
         world.record(sink, &trace_header(plan));

@@ -121,9 +121,7 @@ pub(crate) fn add_program_nodes(
         let data = spec.data.clone();
         let mut host = process_context.processes.create_host(spec, place, log);
         if let Some(inputs) = process_context.inputs {
-            let file = File::create(inputs.join(format!("{name}.jsonl")));
-            let file = file.map_err(|error| RunError::Environment(error.to_string()))?;
-            host = host.with_input_log(Box::new(BufWriter::new(file)));
+            host = host.with_input_log(create_record(&inputs.join(format!("{name}.jsonl")))?);
         }
         if plan.clock == ClockKind::Virtual {
             host = host.with_turn_protocol(!Knobs::of(plan).vouched);
@@ -136,19 +134,40 @@ pub(crate) fn add_program_nodes(
     Ok(build.world)
 }
 
+/// The directories in which each node's stderr and input are recorded.
+#[derive(Clone, Copy)]
+pub(crate) struct NodeRecords<'a> {
+    pub logs: &'a Path,
+    pub inputs: &'a Path,
+}
+
+fn create_record(path: &Path) -> Result<Box<dyn Write + Send>, RunError> {
+    let file = File::create(path).map_err(|error| RunError::Environment(error.to_string()))?;
+    Ok(Box::new(BufWriter::new(file)))
+}
+
 /// Like [`add_program_nodes`], but takes the processes from a pool.
 pub(crate) fn add_pooled_nodes(
     mut build: WorldBuilder,
     plan: &Plan,
     pool: &ProcessPool,
     data: &Path,
+    records: Option<NodeRecords<'_>>,
 ) -> Result<World, RunError> {
     for (at, name) in plan.nodes.iter().enumerate() {
         match process_spec_with_env(plan, name, data, &[])? {
             Some(spec) => {
                 let place = build.next_host_identity(at);
                 let data = spec.data.clone();
-                let host = add_disk(pool.create_host(spec, &place), plan, place.actor, &data)?;
+                let host = match records {
+                    Some(NodeRecords { logs, inputs }) => {
+                        let log = create_record(&logs.join(format!("{name}.log")))?;
+                        let input = create_record(&inputs.join(format!("{name}.jsonl")))?;
+                        pool.create_recorded_host(spec, &place, log, input)
+                    }
+                    None => pool.create_host(spec, &place),
+                };
+                let host = add_disk(host, plan, place.actor, &data)?;
                 build.world.assign_host(place.actor, host);
             }
             None => build.add_built_in_node(at)?,

@@ -13,6 +13,7 @@ use squall_world::{Bounds, Plan, ProcessPool, World};
 use crate::plan::RunError;
 use crate::plan::knobs::has_program;
 use crate::run::builder::WorldBuilder;
+use crate::run::launchers;
 use crate::run::programs::add_pooled_nodes;
 use crate::run::sandbox::{self, TempDir};
 
@@ -50,17 +51,31 @@ impl Runner {
             let mut slot = self.pool.borrow_mut();
             let (pool, dir) = match &mut *slot {
                 Some(pool) => pool,
-                None => slot.insert(sandbox::create_pool(self.uses_launchers)?),
+                None => slot.insert(self.create_pool()?),
             };
             let data = dir.path().join("data");
             let mut build = WorldBuilder::new(plan, bounds)?;
             build.own_node.clone_from(&self.own_node);
-            let result = drive(add_pooled_nodes(build, plan, pool, &data)?);
+            let result = drive(add_pooled_nodes(build, plan, pool, &data, None)?);
             if !pool.take_abandoned_flag() {
                 return Ok(result);
             }
         }
         self.build(plan, bounds).map(drive)
+    }
+
+    /// Returns whether its nodes may come from the [shared launchers](launchers).
+    pub(crate) const fn may_share_launchers(&self) -> bool {
+        self.uses_launchers && self.own_node.is_none()
+    }
+
+    fn create_pool(&self) -> Result<(ProcessPool, TempDir), RunError> {
+        if self.may_share_launchers()
+            && let Some(pool) = launchers::share_pool()
+        {
+            return Ok(pool);
+        }
+        sandbox::create_pool(self.uses_launchers)
     }
 
     pub(crate) fn pool_dir(&self) -> Option<PathBuf> {

@@ -36,7 +36,7 @@ struct Sandbox {
 pub(crate) struct TempDir(PathBuf);
 
 impl TempDir {
-    fn new(parent: &Path) -> io::Result<Self> {
+    pub(super) fn new(parent: &Path) -> io::Result<Self> {
         let prefix = format!("squall-{}-turns-", std::process::id());
         fs::create_dir_all(parent)?;
         Ok(Self(tempfile::TempDir::with_prefix_in(prefix, parent)?.keep()))
@@ -70,7 +70,7 @@ pub(crate) fn create_guarded_dir(parent: &Path) -> Result<(TempDir, Option<Guard
 /// Creates a pool of processes and its temporary directory.
 pub(crate) fn create_pool(uses_launchers: bool) -> Result<(ProcessPool, TempDir), RunError> {
     let (dir, guard) = create_guarded_dir(&ProcessPool::temp_dir())?;
-    Ok((ProcessPool::new(guard, &dir.0, uses_launchers), dir))
+    Ok((ProcessPool::new(guard, &dir.0, uses_launchers && super::launchers::are_allowed()), dir))
 }
 
 /// Adds the plan's external programs to the World as nodes.

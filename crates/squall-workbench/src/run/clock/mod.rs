@@ -16,8 +16,8 @@ use squall_world::{Bounds, End, Finding, OWN_TIME, Plan, ProbeResult, Report};
 
 pub use self::programs::Programs;
 use super::runner::Runner;
-use super::shim;
 use super::traffic::{Observation, observe};
+use super::{launchers, shim};
 use crate::plan::RunError;
 use crate::plan::generate::{Clock, TrafficSummary, plan_with, plan_with_traffic};
 use crate::plan::settings::{NodeChoice, Settings};
@@ -203,7 +203,9 @@ impl ClockChoice {
             ..self.apply(settings)
         };
         let plan = Arc::new(plan_with(&calm, 0, self.clock, &[]));
-        observe_confirmed(&Runner::default(), &plan).map(|it| (it.report, it.traffic))
+        // The copies of one launcher have the same addresses, which would hide a dependence on them.
+        observe_confirmed(&Runner::new(!self.has_shims, None), &plan)
+            .map(|it| (it.report, it.traffic))
     }
 
     /// Selects virtual time with shims, or returns the reason why that is impossible.
@@ -339,6 +341,17 @@ pub(crate) fn observe_confirmed(
     runner: &Runner,
     plan: &Arc<Plan>,
 ) -> Result<Observation, RunError> {
+    let drive = |world| {
+        let Observation { report, traffic, .. } = observe(world, plan);
+        (report, traffic)
+    };
+    if runner.may_share_launchers()
+        && let Some((report, traffic)) = launchers::try_drive(plan, None, drive)
+    {
+        // Programs have no simulated disk.
+        return Ok(Observation { report, traffic, has_disk_writes: false });
+    }
+
     let attempt = || runner.build(plan, Bounds::WORKBENCH).map(|world| observe(world, plan));
     let first = attempt()?;
     if findings(&first.report).any(Finding::may_be_caused_by_stall) { attempt() } else { Ok(first) }

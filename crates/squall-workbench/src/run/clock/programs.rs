@@ -10,6 +10,7 @@ use squall_world::{Plan, ProbeResult, ProcessSpec};
 use crate::plan::RunError;
 use crate::plan::knobs::Knobs;
 use crate::plan::settings::{NodeChoice, Settings};
+use crate::run::launchers::probe_once;
 use crate::run::programs::timer_service_env_var;
 use crate::run::sandbox::create_guarded_dir;
 use crate::run::shim::{self, LaunchMode, ProgramError};
@@ -154,7 +155,12 @@ impl Programs {
             env: vec![timer_service_env_var()],
         };
         let spec = shim::prepare_launch_with(spec, mode, false, &self.nodes);
-        Ok(spec.map(|spec| spec.probe_turn_protocol_among(&self.nodes, awaits_late_turn)))
+        let command =
+            format!("{:?}", (program, &self.args, &self.directory, mode, awaits_late_turn));
+        Ok(spec.map(|spec| {
+            let probe = || spec.probe_turn_protocol_among(&self.nodes, awaits_late_turn);
+            probe_once(command, &self.nodes, probe)
+        }))
     }
 }
 

@@ -222,7 +222,7 @@ impl Hunt {
     fn calibrate(&mut self) -> Result<(), RunError> {
         let plan = Arc::new(plans::calibration_plan(self));
         let Observation { report, traffic, has_disk_writes } =
-            observe_confirmed(&self.new_runner(false), &plan)?;
+            observe_confirmed(&self.new_runner(true), &plan)?;
         (self.traffic, self.calibration_hash) = (traffic, report.hash);
         self.stores_data |= has_disk_writes && !self.settings.has_program();
         if !self.settings.has_program() {
