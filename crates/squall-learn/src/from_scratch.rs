@@ -158,7 +158,7 @@ fn commands_template(lesson: &Lesson, language: Option<&str>) -> String {
         ("python", String::new(), format!("python3 {name}.py")),
         ("typescript", String::new(), format!("node {name}.ts")),
         ("javascript", String::new(), format!("node {name}.js")),
-        ("rust", "cargo build --release".to_owned(), format!("target/release/{name}")),
+        ("rust", "cargo build".to_owned(), format!("target/debug/{name}")),
     ];
     let language = language.and_then(new::language_name);
     let chosen = examples.iter().find(|(known, ..)| Some(*known) == language);

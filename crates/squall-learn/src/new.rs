@@ -11,6 +11,7 @@ mod interpreter;
 mod node_project;
 mod other_languages;
 mod programs;
+mod rust_build;
 
 use std::fs::{self, OpenOptions};
 use std::io::{ErrorKind, Write};

@@ -42,6 +42,12 @@ pub(crate) fn check_installed(tool: &Tool, command: &[&str]) -> Result<(), Failu
     run_child(tool, Command::new(command[0]).args(&command[1..]).stdout(Stdio::null())).map(drop)
 }
 
+/// Runs a command, discards its output, and returns whether it succeeded.
+pub(crate) fn succeeds_quietly(dir: &Path, command: &[&str]) -> bool {
+    let output = Command::new(command[0]).args(&command[1..]).current_dir(dir).output();
+    output.is_ok_and(|it| it.status.success())
+}
+
 fn run_child(tool: &Tool, child: &mut Command) -> Result<bool, Failure> {
     let program = child.get_program().display().to_string();
     match child.stdin(Stdio::null()).status() {

@@ -7,7 +7,7 @@ use std::time::SystemTime;
 
 use super::interpreter::runnable_script;
 use super::{LANGUAGES, Language, create_file, ensure_files_absent, unknown_name_error};
-use crate::tools::{self, GO, NPM, RUST, compile};
+use crate::tools::{self, GO, NPM, compile};
 use squall_commands::test::outdated_nodejs_version;
 use squall_terminal::exit::Failure;
 use squall_workbench::shim;
@@ -84,12 +84,7 @@ pub(crate) fn build(main: &Path) -> Result<PathBuf, Failure> {
             // Only source can be given a shim, which a program without the library needs.
             Ok(if shim::is_plain_go_source(dir) { dir.into() } else { dir.join("node") })
         }
-        Some("rs") => {
-            let dir = dir.parent().unwrap_or(dir);
-            let command = ["cargo", "build", "--release", "--quiet", "--target-dir", "target"];
-            compile(&RUST, dir, &command)?;
-            Ok(dir.join("target/release/node"))
-        }
+        Some("rs") => super::rust_build::build(dir.parent().unwrap_or(dir)),
         // Use the compiled output if Node cannot run TypeScript.
         Some("ts") => {
             let compiled = main.with_extension("js");
