@@ -3,13 +3,17 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use crate::course::{Lesson, LessonMetadata};
+use crate::course::{Lesson, LessonMetadata, lessons};
 use crate::working_dir;
 use crate::{debugging, from_scratch, new};
 use squall_terminal::exit::Failure;
 
 /// The file that names the current lesson of a directory that serves several.
 const CURRENT_LESSON_FILE: &str = "squall-session.txt";
+/// The file that names the lesson of a directory whose own name does not.
+const LESSON_FILE: &str = "squall-lesson.txt";
+/// A line of that file, if the directory was not created beside the other lessons.
+const OWN_PROGRESS_LINE: &str = "progress: here";
 
 /// A lesson and the directory that holds the learner's program.
 #[derive(Debug)]
@@ -59,11 +63,11 @@ impl LessonLocation {
                      learn check 1",
                 )
             })?;
-            return Ok(Self { lesson, course_dir: parent_dir(&here), dir: here });
+            return Ok(Self { lesson, course_dir: course_dir_of(&here), dir: here });
         };
         let lesson = Lesson::find(query)?;
         if is_dir_for_lesson(&here, lesson) {
-            return Ok(Self { lesson, course_dir: parent_dir(&here), dir: here });
+            return Ok(Self { lesson, course_dir: course_dir_of(&here), dir: here });
         }
         let names = [lesson.dir_name(), from_scratch::dir_name(lesson)];
         let is_own = |(index, it): &(usize, PathBuf)| {
@@ -75,7 +79,7 @@ impl LessonLocation {
             return Ok(Self { lesson, dir: beside, course_dir: here });
         }
         // The lesson's directory may have been renamed.
-        let course_dir = if of_here.is_some() { parent_dir(&here) } else { here.clone() };
+        let course_dir = if of_here.is_some() { course_dir_of(&here) } else { here.clone() };
         let sibling = course_dir.join(lesson.dir_name());
         let dir = if sibling.is_dir() { sibling } else { here };
         Ok(Self { lesson, dir, course_dir })
@@ -84,7 +88,7 @@ impl LessonLocation {
 
 /// Returns the directory that holds the lessons, given the current directory.
 pub(crate) fn find_course_dir(here: &Path) -> PathBuf {
-    if detect_lesson(here).is_some() { parent_dir(here) } else { here.to_owned() }
+    if detect_lesson(here).is_some() { course_dir_of(here) } else { here.to_owned() }
 }
 
 /// Returns whether the current directory belongs to a lesson, or holds a learner's progress.
@@ -122,16 +126,49 @@ pub(crate) fn write_current_lesson(dir: &Path, lesson: &Lesson) -> Result<(), Fa
     })
 }
 
-fn parent_dir(dir: &Path) -> PathBuf {
+/// Records the lesson of a new directory, unless its name identifies it.
+pub(crate) fn mark_lesson_dir(
+    dir: &Path,
+    lesson: &Lesson,
+    course_dir: &Path,
+) -> Result<(), Failure> {
+    let dir = dir.canonicalize()?;
+    if is_dir_for_lesson(&dir, lesson) {
+        return Ok(());
+    }
+
+    let mut text = format!("# The lesson that `squall learn check` tests.\n{}\n", lesson.name);
+    if dir.parent() != Some(course_dir) {
+        text.push_str(&format!("{OWN_PROGRESS_LINE}\n"));
+    }
+    fs::write(dir.join(LESSON_FILE), text)
+        .map_err(|error| Failure::input_output(format!("cannot write {LESSON_FILE}: {error}")))
+}
+
+fn read_lesson_file(dir: &Path) -> Vec<String> {
+    let text = fs::read_to_string(dir.join(LESSON_FILE)).unwrap_or_default();
+    text.trim_start_matches('\u{feff}').lines().map(|line| line.trim().to_owned()).collect()
+}
+
+/// Returns the directory that holds the progress of the lesson in `dir`.
+fn course_dir_of(dir: &Path) -> PathBuf {
+    if read_lesson_file(dir).iter().any(|line| line == OWN_PROGRESS_LINE) {
+        return dir.to_owned();
+    }
     dir.parent().unwrap_or(dir).to_owned()
 }
 
 /// Identifies a directory's lesson by its full name, or by its number alone if the directory
-/// contains a program. A project's directory records its session in a file.
+/// contains a program. Any other directory records its lesson in a file.
 pub(crate) fn detect_lesson(dir: &Path) -> Option<&'static Lesson> {
     if let Some(lesson) = read_current_lesson(dir).or_else(|| debugging::read_lesson(dir)) {
         return Some(lesson);
     }
+    let lines = read_lesson_file(dir);
+    if let Some(lesson) = lessons().find(|lesson| lines.iter().any(|line| line == lesson.name)) {
+        return Some(lesson);
+    }
+
     let name = dir.file_name()?.to_str()?;
     let digits = name.split('-').next()?;
     let is_numbered = name.contains('-') && digits.chars().all(|c| c.is_ascii_digit());

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::cli::StartArgs;
 use crate::course::{Lesson, LessonProgram, lessons};
-use crate::location::{find_course_dir, is_dir_for_lesson};
+use crate::location::{find_course_dir, mark_lesson_dir};
 use crate::working_dir;
 use crate::{from_scratch, new, project};
 use squall_terminal::exit::Failure;
@@ -94,23 +94,22 @@ fn create_node(
     readme: String,
 ) -> Result<String, Failure> {
     let here = working_dir()?;
-    let dir = args.dir.clone().unwrap_or_else(|| find_course_dir(&here).join(lesson.name));
+    let course_dir = find_course_dir(&here);
+    let dir = args.dir.clone().unwrap_or_else(|| course_dir.join(lesson.name));
     let mut files = new::support_files(language)?;
     files.push((new::main_file(language)?, source.to_owned()));
     files.push(("README.md", readme));
     let names = new::create_files(&dir, &files, language)?;
+    mark_lesson_dir(&dir, lesson, &course_dir)?;
 
     let dir_arg = dir.strip_prefix(&here).unwrap_or(&dir).to_string_lossy();
     let dir_arg = shell_quote(&dir_arg);
     let mut text = String::new();
     write_paragraph(0, &format!("Created {names} in {dir_arg}."), &mut text);
 
-    // The name that `--dir` gives may not identify the lesson.
-    let is_identified = is_dir_for_lesson(&here.join(&dir), lesson);
-    let number = if is_identified { String::new() } else { format!(" {}", lesson.number()) };
     text.push_str(&format!(
-        "\n  cd {dir_arg}\n  squall learn check{number}     check your program once\n  squall \
-         learn watch{number}     check it each time you save\n"
+        "\n  cd {dir_arg}\n  squall learn check     check your program once\n  squall \
+         learn watch     check it each time you save\n"
     ));
     Ok(text)
 }
