@@ -30,8 +30,7 @@ pub(crate) fn run(args: &LessonArgs) -> Result<u8, Failure> {
     if args.containers {
         return Err(Failure::usage("--containers applies only to squall learn check"));
     }
-    let (examiner, mut suspect) =
-        (Grader { location: &place, metadata: &facts, args, listener: None }, None);
+    let grader = Grader { location: &place, metadata: &facts, args, listener: None };
     stop::install_handler();
     while !stop::is_requested() {
         let seen = latest_modified_time(&place.dir);
@@ -40,7 +39,7 @@ pub(crate) fn run(args: &LessonArgs) -> Result<u8, Failure> {
         }
         // Report the error and keep watching, since the next save may fix it.
         // A simulation may pin its thread to one CPU, which the next check must not inherit.
-        let result = thread::scope(|it| it.spawn(|| examiner.grade(&mut suspect, true)).join());
+        let result = thread::scope(|it| it.spawn(|| grader.grade(true)).join());
         if let Err(failure) = result.unwrap_or_else(|panic| std::panic::resume_unwind(panic)) {
             print_stderr(&format!("squall: {}", failure.into_text()));
         }

@@ -29,6 +29,8 @@ export class CheckPanel {
     role: "group",
     "aria-label": "Results",
   });
+  /** The result of the test that failed last time, shown until the check ends. */
+  #retry = element("p", { role: "status" });
   #stars;
   /** The report of the latest job. @type {Report | null} */
   #report = null;
@@ -139,6 +141,7 @@ export class CheckPanel {
     if (this.#report === report) {
       if (document.activeElement === this.#stop) this.#check.focus();
       this.#stop.hidden = true;
+      this.#retry.remove();
       this.#stars.clear("running");
       report.terminal.draw();
     }
@@ -150,7 +153,16 @@ export class CheckPanel {
     this.#status.showProgress(event);
     if (event.type === "output") report.terminal.write(event.text);
     else if (event.type === "step") this.#stars.set(event.star, "running", event.step);
+    else if (event.type === "retry") this.#showRetry(event.star, event.why);
     else if (event.type === "star") this.#addResult(event, report);
+  }
+
+  /** @param {number} star @param {string | null} why */
+  #showRetry(star, why) {
+    const result = why === null ? "passes now." : `still fails: ${why}`;
+    fill(this.#retry, `The last failed test (star ${star}) ${result}`);
+    this.#details.prepend(this.#retry);
+    this.#stars.clear("running");
   }
 
   /** @param {StarEvent} result @param {Report} report */

@@ -30,6 +30,8 @@ export type EngineEvent =
   | { type: "loading"; name: string; loaded: number; total: number }
   /** `star` counts from 1. */
   | { type: "step"; star: number; step: string }
+  /** The result of the test that failed in the previous check. `why` is null if it now passes. */
+  | { type: "retry"; star: number; why: string | null }
   | StarEvent
   /** The lesson's best result so far, which has been saved. `full` excludes provisional stars. */
   | { type: "stars"; lesson: string; stars: number; full: number }

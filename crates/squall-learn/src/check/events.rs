@@ -27,6 +27,7 @@ pub(crate) type CheckListener = fn(&CheckEvent);
 #[serde(tag = "type", rename_all = "camelCase")]
 pub(crate) enum CheckEvent {
     Step { star: usize, step: String },
+    Retry { star: usize, why: Option<String> },
     Star(Box<StarResult>),
     Stars { lesson: &'static str, stars: u8, full: u8 },
 }

@@ -1,19 +1,21 @@
 //! `squall learn check`: awards stars to a program, explains the first failure and gives a hint.
 
 mod events;
+mod last_failure;
 mod report;
 mod skipped;
 mod star;
 mod star_tests;
 
 use std::env;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
-use squall_commands::test::{DecidingRun, parse_seed_flag};
+use squall_commands::test::{DecidingRun, ScreenedTests, parse_seed_flag};
 use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{Painter, print_stdout};
 use squall_terminal::stop;
-use squall_workbench::{RunVerdict, shim};
+use squall_workbench::{RunVerdict, SharedLaunchers, shim};
 
 pub(crate) use self::events::{CheckEvent, CheckListener, read_hash};
 pub(crate) use self::skipped::SkippedTests;
@@ -30,13 +32,6 @@ use crate::status_line::StatusTicker;
 use crate::watch::latest_modified_time;
 use crate::{new, platform, questions, saved_faults};
 
-/// The star and seed that failed last, which are tried first next time.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct LastFailure {
-    star: usize,
-    seed: u64,
-}
-
 /// A run that only finds out how to start a node, and whether it can use virtual time.
 const TRIAL_FLAGS: &str = "--node-count 3 --time-limit 0.1 --recovery 0 --seed 1";
 
@@ -50,7 +45,7 @@ pub(crate) fn run(args: &LessonArgs) -> Result<u8, Failure> {
     let grader = Grader { location: &place, metadata: &facts, args, listener: None };
     let result = match args.containers {
         true => platform::check_containers(&grader),
-        false => grader.grade(&mut None, false),
+        false => grader.grade(false),
     };
     if stop::is_requested() { result.or(Ok(INTERRUPTED)) } else { result }
 }
@@ -75,28 +70,24 @@ impl Grader<'_> {
     /// Tries each star in turn until one fails. Returns 0 if the lesson is complete, and otherwise
     /// the failed test's exit code. If a watched directory changes, the verdict is discarded,
     /// because nodes that started later ran a different program.
-    pub(crate) fn grade(
-        &self,
-        suspect: &mut Option<LastFailure>,
-        is_watched: bool,
-    ) -> Result<u8, Failure> {
+    pub(crate) fn grade(&self, is_watched: bool) -> Result<u8, Failure> {
         let subject = self.prepare_subject()?;
+        let _launchers = SharedLaunchers::start();
         if self.args.rules {
             return self.check_only_rules(&subject);
         }
         let seen = is_watched.then(|| latest_modified_time(&self.location.dir));
         let is_outdated =
             || seen.is_some_and(|seen| seen != latest_modified_time(&self.location.dir));
-        // Start with the star that failed last time.
-        let first = *suspect;
+        self.retry_last_failure(&subject)?;
+
         let (mut earned, mut missed) = (vec![None; self.metadata.star.len()], None);
         let mut is_storm_missed = false;
-        for at in self.star_order(first) {
+        for at in self.selected_stars() {
             let star = &self.metadata.star[at];
             let ticker = StatusTicker::for_star(at + 1, &star.title, self.listener);
-            let seed = first.filter(|it| it.star == at).map(|it| it.seed);
             let mut skipped = SkippedTests::default();
-            let outcome = self.test_star(&subject, (at, seed), &mut skipped, &ticker);
+            let outcome = self.test_star(&subject, at, &mut skipped, &ticker);
             drop(ticker);
             skipped.add_invariants(rules::take_skipped_invariants());
             // A test that was cut short has no verdict.
@@ -108,9 +99,6 @@ impl Grader<'_> {
             let decisive = match outcome {
                 StarOutcome::Run(decisive) => *decisive,
                 StarOutcome::BrokenRule(violation, run) => {
-                    if let Some(run) = &run {
-                        *suspect = Some(LastFailure { star: at, seed: run.plan.seed });
-                    }
                     return self.report_broken_rule((at, &earned), &violation, run.as_deref());
                 }
                 StarOutcome::NotStarted(why) => {
@@ -124,11 +112,10 @@ impl Grader<'_> {
             self.save_stars(&earned)?;
             print_stdout(&self.format_result(heading, &decisive, &skipped, &earned))?;
             if earned[at].is_none() {
-                *suspect = Some(LastFailure { star: at, seed: decisive.plan.seed });
                 missed = Some((Some(at), decisive));
                 break;
             }
-            *suspect = None;
+            self.forget_failure(at);
             self.report_early_completion(&earned)?;
             let Some(fault_run) = self.run_saved_faults(at, &subject)? else { continue };
             if is_outdated() || stop::is_requested() {
@@ -161,14 +148,12 @@ impl Grader<'_> {
         let under_test = match subject {
             TestSubject::Node(program) => {
                 let trial = self.metadata.star[0].test_args(TRIAL_FLAGS, self.metadata, program)?;
-                rules::TestedProgram::Node(DecidingRun::find(&trial, None)?.plan)
+                rules::TestedProgram::Node(ScreenedTests::run(&[trial])?.deciding_run(0)?.plan)
             }
             TestSubject::Service(service) => service.for_rules()?,
         };
         let mut all = SkippedTests::default();
-        for (at, rules) in
-            self.star_order(None).into_iter().filter_map(|at| Some((at, self.star_rules(at)?)))
-        {
+        for (at, rules) in self.selected_stars().filter_map(|at| Some((at, self.star_rules(at)?))) {
             match rules.check(&under_test)? {
                 _ if stop::is_requested() => break,
                 RulesOutcome::Broken(it) => return self.report_broken_rule((at, &[]), &it, None),
@@ -277,13 +262,12 @@ impl Grader<'_> {
         })
     }
 
-    /// Returns the indices of the stars to try, in order.
-    fn star_order(&self, first: Option<LastFailure>) -> Vec<usize> {
-        if let Some(only) = self.args.star {
-            return vec![usize::from(only).min(self.metadata.star.len()) - 1];
+    /// Returns the indices of the stars to try.
+    fn selected_stars(&self) -> Range<usize> {
+        let count = self.metadata.star.len();
+        match self.args.star.map(|only| usize::from(only).min(count)) {
+            Some(only) => only - 1..only,
+            None => 0..count,
         }
-        let first = first.map(|it| it.star);
-        let others = (0..self.metadata.star.len()).filter(|at| Some(*at) != first);
-        first.into_iter().chain(others).collect()
     }
 }

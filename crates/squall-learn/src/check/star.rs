@@ -2,7 +2,7 @@
 
 use clap::Parser;
 use squall_commands::cli::{Cli, TestArgs, Verb};
-use squall_commands::test::DecidingRun;
+use squall_commands::test::{DecidingRun, ScreenedTests};
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
 use squall_workbench::RunVerdict;
@@ -10,41 +10,61 @@ use squall_world::ClockKind;
 
 use super::SkippedTests;
 use crate::course::{LessonMetadata, Star};
+use crate::rules;
 use crate::status_line::StatusTicker;
 
 impl Star {
-    /// Returns the first of the star's runs that does not hold, or else its main run. The main run
-    /// has no invariants, so that a learner first sees the effect of a mistake on the clients.
-    pub(super) fn evaluate(
+    /// Returns the main test, and then the further ones. The main test has no invariants, so that a
+    /// learner first sees the effect of a mistake on the clients.
+    pub(super) fn tests(
         &self,
         facts: &LessonMetadata,
-        (program, seed): (&[String], Option<u64>),
+        program: &[String],
         invariants_flag: &str,
+    ) -> Result<Vec<TestArgs>, Failure> {
+        let further = self.also.iter().map(|flags| format!("{invariants_flag} {flags}"));
+        let all = [self.flags.clone()].into_iter().chain(further);
+        all.map(|flags| self.test_args(&flags, facts, program)).collect()
+    }
+
+    /// Returns the first of the [tests](Self::tests) that does not hold, or else the main one, as
+    /// its index and its deciding run.
+    pub(super) fn evaluate(
+        &self,
+        tests: &[TestArgs],
         skipped: &mut SkippedTests,
         ticker: &StatusTicker,
-    ) -> Result<DecidingRun, Failure> {
-        ticker.begin_run(0, 1 + self.also.len());
-        let main = DecidingRun::find(&self.test_args(&self.flags, facts, program)?, seed)?;
+    ) -> Result<(usize, DecidingRun), Failure> {
+        ticker.begin_run(0, tests.len());
+        let mut screened = ScreenedTests::run(tests)?;
+        let main = screened.deciding_run(0)?;
         if main.has_skipped_seeds() {
             skipped.runs.clone_from(&main.why_real);
         }
-        if main.judged.word == RunVerdict::Held {
-            for (flags, index) in self.also.iter().zip(1..).take_while(|_| !stop::is_requested()) {
-                if main.plan.clock == ClockKind::Wall && lasts_minutes(flags) {
-                    skipped.runs.clone_from(&main.why_real);
-                    continue;
-                }
-                ticker.begin_run(index, 1 + self.also.len());
-                let flags = format!("{invariants_flag} {flags}");
-                let further = DecidingRun::find(&self.test_args(&flags, facts, program)?, seed)?;
-                if further.judged.word != RunVerdict::Held {
-                    return Ok(further);
-                } else if further.has_skipped_seeds() {
-                    skipped.runs = further.why_real;
-                }
+        if main.judged.word != RunVerdict::Held {
+            // Other threads may have begun the further tests.
+            rules::take_skipped_invariants();
+            return Ok((0, main));
+        }
+
+        for (flags, index) in self.also.iter().zip(1..).take_while(|_| !stop::is_requested()) {
+            if screened.has_passed(index) {
+                continue;
+            }
+            if main.plan.clock == ClockKind::Wall && lasts_minutes(flags) {
+                skipped.runs.clone_from(&main.why_real);
+                continue;
+            }
+
+            ticker.begin_run(index, tests.len());
+            let further = screened.deciding_run(index)?;
+            if further.judged.word != RunVerdict::Held {
+                return Ok((index, further));
+            } else if further.has_skipped_seeds() {
+                skipped.runs = further.why_real;
             }
         }
-        Ok(main)
+        Ok((0, main))
     }
 
     /// Parses the flags of one run as if they had been typed.

@@ -10,6 +10,7 @@ use squall_terminal::stop;
 use squall_workbench::RunVerdict;
 use squall_world::ClockKind;
 
+use super::last_failure::FailedTest;
 use super::{Grader, SkippedTests, TestSubject};
 use crate::exceptions::find_first_exception;
 use crate::hints::broken_invariant;
@@ -22,7 +23,7 @@ const SETUP_FINDING: &str = "SQ03";
 /// The finding for an unexpected exit.
 const EXIT_FINDING: &str = "SQ06";
 /// The factor by which a search is longer if it replaces rules that could not run.
-const LONGER_SEARCH_FACTOR: u64 = 10;
+pub(super) const LONGER_SEARCH_FACTOR: u64 = 10;
 
 /// The outcome of a star's tests.
 pub(super) enum StarOutcome {
@@ -54,35 +55,31 @@ impl StarOutcome {
 }
 
 impl Grader<'_> {
-    /// Tests the star at index `at`, starting with the seed `suspect`.
+    /// Tests the star at index `at`.
     pub(super) fn test_star(
         &self,
         subject: &TestSubject,
-        (at, suspect): (usize, Option<u64>),
+        at: usize,
         skipped: &mut SkippedTests,
         ticker: &StatusTicker,
     ) -> Result<StarOutcome, Failure> {
         let star = &self.metadata.star[at];
-        let (main, under_test) = match subject {
+        let (index, main, under_test) = match subject {
             TestSubject::Node(program) => {
-                let main = star.evaluate(
-                    self.metadata,
-                    (program, suspect),
-                    &self.invariants_flag(at),
-                    skipped,
-                    ticker,
-                )?;
+                let tests = star.tests(self.metadata, program, &self.invariants_flag(at))?;
+                let (index, main) = star.evaluate(&tests, skipped, ticker)?;
                 let plan = Arc::clone(&main.plan);
-                (main, TestedProgram::Node(plan))
+                (index, main, TestedProgram::Node(plan))
             }
             TestSubject::Service(service) => {
                 match service.evaluate_star((at, &star.run), skipped, ticker)? {
-                    Ok(main) => (main, service.for_rules()?),
+                    Ok(main) => (0, main, service.for_rules()?),
                     Err(why) => return Ok(StarOutcome::NotStarted(why)),
                 }
             }
         };
         if main.judged.word != RunVerdict::Held {
+            self.remember_failure(at, FailedTest::Run { index, seed: main.plan.seed });
             return self.diagnose(main, &under_test, at, ticker);
         }
 
@@ -142,7 +139,7 @@ impl Grader<'_> {
         Some(Rules::new(self.location.lesson.file(rules::RULES_FILE)?, at + 1, is_strict))
     }
 
-    fn invariants_flag(&self, at: usize) -> String {
+    pub(super) fn invariants_flag(&self, at: usize) -> String {
         // An invariant would name the cause of the hidden bug.
         if debugging::is_exercise_dir(&self.location.dir) {
             return String::new();
@@ -160,7 +157,10 @@ impl Grader<'_> {
         let Some(rules) = self.star_rules(at) else { return Ok(None) };
         ticker.begin_step("rules");
         Ok(match rules.check(program)? {
-            RulesOutcome::Broken(violation) => Some(StarOutcome::BrokenRule(violation, None)),
+            RulesOutcome::Broken(violation) => {
+                self.remember_failure(at, FailedTest::Rule { title: violation.title.clone() });
+                Some(StarOutcome::BrokenRule(violation, None))
+            }
             RulesOutcome::Busy(why) => Some(StarOutcome::Busy(why)),
             RulesOutcome::Held { count, skipped, used_real_time } => {
                 skipped_tests.has_real_time_rules = used_real_time;
@@ -218,7 +218,10 @@ impl Grader<'_> {
             match result {
                 Ok(None) if factor > 1 => skipped.substitute_runs += runs,
                 Ok(None) => {}
-                Ok(Some(found)) => return Ok(Some(StarOutcome::from_failure(found))),
+                Ok(Some(found)) => {
+                    self.remember_failure(at, FailedTest::Search { index, is_longer: factor > 1 });
+                    return Ok(Some(StarOutcome::from_failure(found)));
+                }
                 Err(why) => {
                     skipped.search = why.lines().next().unwrap_or_default().to_owned().into();
                 }
@@ -229,7 +232,7 @@ impl Grader<'_> {
 }
 
 /// Returns a hunt's flags with `factor` times its `--runs`, and that number of runs.
-fn multiply_runs(flags: &str, factor: u64) -> (String, u64) {
+pub(super) fn multiply_runs(flags: &str, factor: u64) -> (String, u64) {
     let mut words: Vec<_> = flags.split_whitespace().map(str::to_owned).collect();
     let mut runs = 0;
     if let Some(value) = words.iter_mut().skip_while(|word| *word != "--runs").nth(1)

@@ -208,7 +208,7 @@ fn emit(event: &impl Serialize) {
 }
 
 fn check(place: &LessonLocation, args: &LessonArgs) -> Result<u8, Failure> {
-    with_grader(place, args, |grader| grader.grade(&mut None, false))
+    with_grader(place, args, |grader| grader.grade(false))
 }
 
 fn prepare_node(place: &LessonLocation) -> Result<Vec<String>, Failure> {

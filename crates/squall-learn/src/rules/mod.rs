@@ -25,8 +25,8 @@ use mlua::{Function, Lua, Table, Value};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{Painter, escape_for_display};
 use squall_terminal::{stop, threads};
-use squall_workbench::{Job, WorkerPool};
-use squall_world::{ClockKind, Plan, StandaloneError};
+use squall_workbench::{Job, SharedLaunchers, WorkerPool};
+use squall_world::{ClockKind, Plan, ProcessPool, StandaloneError};
 
 use self::host::ProgramHost;
 pub(crate) use self::host::{ServiceHarness, SharedHost};
@@ -49,8 +49,8 @@ const PRELUDE: [(&str, &str); 5] = [
 ];
 /// The number of failures in real time after which a rule counts as broken.
 const REAL_TIME_ATTEMPTS: usize = 3;
-/// The number of rules that run at once. In real time they mostly wait.
-const THREADS: usize = 3;
+/// The number of rules that run at once in real time, where they mostly wait.
+const REAL_TIME_THREADS: usize = 3;
 /// Maximum number of lines that are shown of the program's log.
 const LOG_LINES_MAX: usize = 6;
 const START_HINT: &str = "Does your program listen on the port in PORT, and keep running?";
@@ -73,6 +73,8 @@ pub(crate) struct Rules<'a> {
     star: usize,
     /// Whether a specification fixes the messages, so that no rule may be skipped.
     is_strict: bool,
+    /// The title of the only rule to check, if not all.
+    title: Option<&'a str>,
     /// The result of the script's survey, which every rule gets.
     surveyed: OnceLock<serde_json::Value>,
 }
@@ -133,7 +135,13 @@ enum AttemptOutcome {
 
 impl<'a> Rules<'a> {
     pub(crate) const fn new(script: &'a str, star: usize, is_strict: bool) -> Self {
-        Self { script, star, is_strict, surveyed: OnceLock::new() }
+        Self { script, star, is_strict, title: None, surveyed: OnceLock::new() }
+    }
+
+    /// Selects the rule with this title.
+    pub(crate) const fn only(mut self, title: &'a str) -> Self {
+        self.title = Some(title);
+        self
     }
 
     /// Returns whether the node needs the hooks that log its syncs.
@@ -144,7 +152,7 @@ impl<'a> Rules<'a> {
     /// Checks the rules until the program breaks one.
     pub(crate) fn check(&self, subject: &TestedProgram) -> Result<RulesOutcome, Failure> {
         // A simulation pins its thread to one CPU, which the workers must not inherit.
-        let count = || self.survey(subject).map_err(invalid_script_error);
+        let count = || self.survey(subject, shared_pool(subject)).map_err(invalid_script_error);
         let count = threads::join(count, || ()).0?;
         let (mut next, mut skipped) = (0, Vec::new());
         let mut used_real_time = false;
@@ -172,17 +180,21 @@ impl<'a> Rules<'a> {
     }
 
     /// Runs the script's survey, if the star has rules. Returns their number.
-    fn survey(&self, subject: &TestedProgram) -> mlua::Result<usize> {
-        let (lua, _host, rules) = self.load(subject)?;
+    fn survey(&self, subject: &TestedProgram, pool: Option<ProcessPool>) -> mlua::Result<usize> {
+        let is_pooled = pool.is_some();
+        let (lua, _host, rules) = self.load(subject, pool)?;
         let definitions: Table = lua.globals().get("rules")?;
         definitions.set("current", lua.create_table()?)?;
 
         // If the program fails here, the rules show why.
         if !rules.is_empty()
             && let Some(survey) = definitions.get::<Option<Function>>("survey")?
-            && let Ok(Some(result)) = survey.call::<Option<Value>>(())
         {
-            self.surveyed.set(values::to_json(&result)?).ok();
+            match survey.call::<Option<Value>>(()) {
+                Ok(Some(result)) => drop(self.surveyed.set(values::to_json(&result)?)),
+                Err(_) if is_pooled => return self.survey(subject, None),
+                Ok(None) | Err(_) => {}
+            }
         }
         Ok(rules.len())
     }
@@ -203,7 +215,9 @@ impl<'a> Rules<'a> {
             Ok((index, subject, outcome))
         };
         let mut results = Vec::new();
-        WorkerPool::new(0..indices.len() as u64, THREADS, stop::flag())
+        let cores = std::thread::available_parallelism().map_or(1, usize::from);
+        let threads = if subject.is_simulated_node() { cores } else { REAL_TIME_THREADS };
+        WorkerPool::new(0..indices.len() as u64, threads, stop::flag())
             .run(work, |it| results.push(it))?;
         Ok(results)
     }
@@ -230,9 +244,18 @@ impl<'a> Rules<'a> {
         subject: &mut TestedProgram,
         index: usize,
     ) -> Result<AttemptOutcome, Failure> {
+        // Only a process of its own shows how a program fails.
+        if let Some(pool) = shared_pool(subject)
+            && let Ok(Some(AttemptOutcome::Passed)) = self.attempt_rule(subject, index, Some(pool))
+        {
+            return Ok(AttemptOutcome::Passed);
+        }
+
         loop {
-            match (self.attempt_rule(subject, index).map_err(invalid_script_error)?, &mut *subject)
-            {
+            match (
+                self.attempt_rule(subject, index, None).map_err(invalid_script_error)?,
+                &mut *subject,
+            ) {
                 (Some(outcome), _) => return Ok(outcome),
                 (None, TestedProgram::Node(plan)) => Arc::make_mut(plan).clock = ClockKind::Wall,
                 (None, TestedProgram::Service(_, clock)) => *clock = ClockKind::Wall,
@@ -241,9 +264,14 @@ impl<'a> Rules<'a> {
     }
 
     /// Runs the script in a new interpreter, and returns the star's rules.
-    fn load(&self, subject: &TestedProgram) -> mlua::Result<(Lua, SharedHost, Vec<Table>)> {
+    fn load(
+        &self,
+        subject: &TestedProgram,
+        pool: Option<ProcessPool>,
+    ) -> mlua::Result<(Lua, SharedHost, Vec<Table>)> {
         let lua = script::new_interpreter(RULES_FILE)?;
-        let host = Rc::new(RefCell::new(ProgramHost::new(subject.clone(), self.has_power_loss())?));
+        let host =
+            Rc::new(RefCell::new(ProgramHost::new(subject.clone(), self.has_power_loss(), pool)?));
         host::install_globals(&lua, &host)?;
         lua.globals().set("from_scratch", self.is_strict)?;
         if let Some(result) = self.surveyed.get() {
@@ -254,6 +282,9 @@ impl<'a> Rules<'a> {
         }
         let mut rules: Vec<Table> = lua.globals().get("rules")?;
         rules.retain(|rule| rule.get::<usize>("star").is_ok_and(|star| star == self.star));
+        if let Some(title) = self.title {
+            rules.retain(|rule| rule.get::<String>("title").is_ok_and(|it| it == title));
+        }
         Ok((lua, host, rules))
     }
 
@@ -262,8 +293,9 @@ impl<'a> Rules<'a> {
         &self,
         subject: &TestedProgram,
         index: usize,
+        pool: Option<ProcessPool>,
     ) -> mlua::Result<Option<AttemptOutcome>> {
-        let (lua, host, rules) = self.load(subject)?;
+        let (lua, host, rules) = self.load(subject, pool)?;
         let definitions: Table = lua.globals().get("rules")?;
         definitions.set("current", &rules[index])?;
         let protected: Function = lua.globals().get("pcall")?;
@@ -331,6 +363,10 @@ impl<'a> Rules<'a> {
             may_be_stall: host.error.is_some() && !has_trace && !subject.is_simulated_service(),
         })))
     }
+}
+
+fn shared_pool(subject: &TestedProgram) -> Option<ProcessPool> {
+    if subject.is_simulated_node() { SharedLaunchers::pool() } else { None }
 }
 
 fn invalid_script_error(error: mlua::Error) -> Failure {

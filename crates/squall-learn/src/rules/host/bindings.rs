@@ -40,7 +40,8 @@ pub(crate) fn install_globals(lua: &Lua, host: &SharedHost) -> Result<()> {
         Ok((!host.fast_forward()?).then_some(UNSUPPORTED))
     })?;
     define_function(private, "copy", |lua, host, ()| {
-        let copy = Rc::new(RefCell::new(ProgramHost::new(host.subject.clone(), false)?));
+        let pool = host.pool.as_ref().map(|pool| pool.share());
+        let copy = Rc::new(RefCell::new(ProgramHost::new(host.subject.clone(), false, pool)?));
         host.copies.push(Rc::clone(&copy));
         process_functions(lua, &copy)
     })?;

@@ -15,9 +15,9 @@ use mlua::{Error, Result, Table, Value};
 use serde_json::Value as Json;
 use squall_commands::test::spawn_cleanup_guard;
 use squall_terminal::stop;
-use squall_workbench::process_spec;
 use squall_workbench::shim::course_hooks;
-use squall_world::{ClockKind, ProcessSpec, StandaloneError, StandaloneProcess};
+use squall_workbench::{SharedLaunchers, process_spec};
+use squall_world::{ClockKind, ProcessPool, ProcessSpec, StandaloneError, StandaloneProcess};
 use tempfile::TempDir;
 
 pub(super) use self::bindings::{define_function, install_globals};
@@ -43,6 +43,8 @@ pub(crate) type SharedHost = Rc<RefCell<ProgramHost>>;
 pub(crate) struct ProgramHost {
     subject: TestedProgram,
     process: Option<StandaloneProcess>,
+    /// The source of the processes, unless each is started on its own.
+    pool: Option<ProcessPool>,
     pub(super) service: Option<Box<dyn ServiceHarness>>,
     /// It is removed after the program has stopped.
     dir: TempDir,
@@ -64,8 +66,14 @@ pub(crate) struct ProgramHost {
 }
 
 impl ProgramHost {
-    pub(super) fn new(subject: TestedProgram, logs_syncs: bool) -> std::io::Result<Self> {
-        let dir = TempDir::with_prefix("squall-rule-")?;
+    pub(super) fn new(
+        subject: TestedProgram,
+        logs_syncs: bool,
+        pool: Option<ProcessPool>,
+    ) -> std::io::Result<Self> {
+        let parent = if pool.is_some() { SharedLaunchers::dir() } else { None };
+        let dir =
+            TempDir::with_prefix_in("squall-rule-", parent.unwrap_or_else(std::env::temp_dir))?;
         let service = matches!(subject, TestedProgram::Service(..)).then(|| {
             crate::platform::create_service_harness(subject.uses_virtual_time(), dir.path())
         });
@@ -74,6 +82,7 @@ impl ProgramHost {
             subject,
             dir,
             process: None,
+            pool,
             incarnations: 0,
             copies: Vec::new(),
             logs_syncs,
@@ -181,12 +190,15 @@ impl ProgramHost {
             self.service()?.start_simulated(&spec, self.incarnations, self.log_path());
         } else {
             let log = File::options().create(true).append(true).open(self.log_path())?;
-            let incarnation = (self.incarnations, self.now());
-            let is_virtual = self.subject.uses_virtual_time();
-            let mut guard = spawn_cleanup_guard()?;
-            guard.register_dir(self.dir.path());
-            let started =
-                StandaloneProcess::start(&spec, incarnation, is_virtual, (log, Some(guard)));
+            let started = if let Some(pool) = &self.pool {
+                StandaloneProcess::start_in_pool(pool, &spec, self.incarnations, self.now(), log)
+            } else {
+                let incarnation = (self.incarnations, self.now());
+                let is_virtual = self.subject.uses_virtual_time();
+                let mut guard = spawn_cleanup_guard()?;
+                guard.register_dir(self.dir.path());
+                StandaloneProcess::start(&spec, incarnation, is_virtual, (log, Some(guard)))
+            };
             self.process = Some(started.map_err(|error| self.record_failure(error))?);
         }
         self.incarnations += 1;
@@ -323,8 +335,11 @@ impl ProgramHost {
 
 impl TestedProgram {
     pub(super) fn uses_virtual_time(&self) -> bool {
+        self.is_simulated_node() || self.is_simulated_service()
+    }
+
+    pub(super) fn is_simulated_node(&self) -> bool {
         matches!(self, Self::Node(plan) if plan.clock == ClockKind::Virtual)
-            || self.is_simulated_service()
     }
 
     pub(super) const fn is_simulated_service(&self) -> bool {
