@@ -1,8 +1,9 @@
 //! The routes through which a page edits and runs the learner's real files.
 //!
 //! ```text
-//! GET /api/progress       the stars            GET /api/engine   a WebSocket to a new engine
-//! GET /api/files/LESSON   the lesson's files   PUT /api/files/LESSON   saves one
+//! GET /api/progress          the stars            GET /api/engine   a WebSocket to a new engine
+//! GET /api/files/LESSON      the lesson's files   PUT /api/files/LESSON       saves one
+//! GET /api/versions/LESSON   their versions       POST /api/versions/LESSON   adds and removes
 //! ```
 //!
 //! Every request needs `?key=`. No page contains that key, since any user of the machine can fetch
@@ -10,6 +11,7 @@
 
 mod files;
 mod process;
+mod versions;
 
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -24,6 +26,7 @@ use serde_json::{Map, json};
 
 use self::files::{FILE_BYTES_MAX, FileChange};
 pub use self::process::run_engine_process;
+use self::versions::VersionChange;
 use super::server::respond_in_background;
 use crate::course::{Lesson, lessons, sessions};
 use crate::location::{LessonLocation, find_course_dir};
@@ -46,6 +49,7 @@ pub(super) fn router(home: PathBuf, key: String) -> Router {
     Router::new()
         .route("/api/progress", get(read_progress))
         .route("/api/files/{lesson}", get(read_files).put(save_file))
+        .route("/api/versions/{lesson}", get(read_versions).post(change_versions))
         .route("/api/engine", get(connect_engine))
         .route_layer(middleware::from_fn_with_state(Arc::clone(&state), require_key))
         .route_layer(DefaultBodyLimit::max(REQUEST_BYTES_MAX))
@@ -103,6 +107,30 @@ async fn save_file(
         let place = LessonLocation::for_page(Lesson::find(&lesson)?, &state.home);
         let _alone = state.save_lock.lock().unwrap_or_else(PoisonError::into_inner);
         Ok(Json(files::save(&place.dir, &change)?).into_response())
+    })
+    .await
+}
+
+async fn read_versions(
+    State(state): State<Arc<Workspaces>>,
+    Path(lesson): Path<String>,
+) -> Response {
+    respond_in_background(move || {
+        let place = LessonLocation::for_page(Lesson::find(&lesson)?, &state.home);
+        Ok(Json(versions::read(&place)?).into_response())
+    })
+    .await
+}
+
+async fn change_versions(
+    State(state): State<Arc<Workspaces>>,
+    Path(lesson): Path<String>,
+    Json(change): Json<VersionChange>,
+) -> Response {
+    respond_in_background(move || {
+        let place = LessonLocation::for_page(Lesson::find(&lesson)?, &state.home);
+        versions::change(&place, &change)?;
+        Ok(Json(json!({})).into_response())
     })
     .await
 }
