@@ -6,6 +6,7 @@ import { Sessions } from "./sessions.js";
 import { Starters } from "./starters.js";
 import { Supervisor } from "./supervisor.js";
 import { restoreArchive } from "./upload.js";
+import { openVersionStore } from "./version-store.js";
 import { Work } from "./work.js";
 
 /** @import { Engine } from "../../crates/squall-learn/ui/protocol.d.ts" */
@@ -35,6 +36,7 @@ export function createEngine() {
       return work.save(lesson, language, starter, change);
     },
 
+    versions: openVersionStore,
     progress: async () => work.progress(),
     watch: (listener) => records.watch(listener),
     connect: (language) => sessions.connect(language),

@@ -1,7 +1,10 @@
 // Adds the work in an archive to the work in the browser.
 
+import { describeError } from "../../crates/squall-learn/ui/dom.js";
+import { Versions } from "../../crates/squall-learn/ui/versions.js";
 import { discoverWork } from "./discovery.js";
 import { formatCount, formatPrograms } from "./summary.js";
+import { openVersionStore } from "./version-store.js";
 
 /** @import { Program } from "./discovery.js" */
 /** @import { Starters } from "./starters.js" */
@@ -43,7 +46,7 @@ export async function restoreArchive(file, work, starters, confirm) {
  * @param {(question: string) => Promise<boolean>} confirm
  */
 async function resolveConflicts(programs, work, confirm) {
-  const conflicts = programs.filter((it) => changes(it, work).some((old) => old !== undefined));
+  const conflicts = programs.filter((it) => replacedFiles(it, work).length > 0);
   if (conflicts.length === 0) return [];
 
   const snapshot = (/** @type {Program} */ program) => JSON.stringify(changes(program, work));
@@ -52,11 +55,44 @@ async function resolveConflicts(programs, work, confirm) {
     `This browser has different code for ${formatPrograms(conflicts)}. ` +
       "Replace it with the code in the archive?",
   );
+  const refused = mayReplace ? await keepVersions(conflicts, work, confirm) : conflicts;
 
-  // The answer does not cover code that another tab saved while the question was open.
-  return programs.filter(
-    (it, index) => snapshot(it) !== before[index] || (!mayReplace && conflicts.includes(it)),
+  // Neither the answers nor the versions cover code that was saved in the meantime.
+  return programs.filter((it, index) => snapshot(it) !== before[index] || refused.includes(it));
+}
+
+/**
+ * Keeps the code that these programs replace. Returns the programs for which that has failed,
+ * unless the learner agrees to lose their code.
+ * @param {Program[]} programs @param {Work} work
+ * @param {(question: string) => Promise<boolean>} confirm
+ */
+async function keepVersions(programs, work, confirm) {
+  const failed = [];
+  const causes = new Set();
+  for (const program of programs) {
+    const versions = new Versions(openVersionStore(program.lesson, program.language));
+    try {
+      await versions.keep("upload", replacedFiles(program, work));
+    } catch (error) {
+      failed.push(program);
+      causes.add(describeError(error));
+    }
+  }
+  if (failed.length === 0) return [];
+
+  const mayDiscard = await confirm(
+    `Your code for ${formatPrograms(failed)} cannot be kept as a version. ` +
+      `${[...causes].join(" ")} To keep a copy, cancel and download your work. Replace it anyway?`,
   );
+  return mayDiscard ? [] : failed;
+}
+
+/** Returns the learner's files that restoring would overwrite.
+ * @param {Program} program @param {Work} work */
+function replacedFiles({ lesson, language, files }, work) {
+  const own = [...work.ownFiles(lesson, language)].map(([name, { text }]) => ({ name, text }));
+  return own.filter(({ name, text }) => files.has(name) && files.get(name) !== text);
 }
 
 /** Returns the learner's text, or `undefined`, for each file that restoring would change.

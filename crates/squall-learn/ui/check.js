@@ -121,7 +121,8 @@ export class CheckPanel {
     const { runner } = this.#context;
     const report = new Report(runner.code);
     const onEvent = (/** @type {EngineEvent} */ event) => this.#handle(event, report);
-    const running = runner.run(request, { usesProgram: true, onEvent });
+    const isCheck = request.type !== "play";
+    const running = runner.run(request, { usesProgram: true, isCheck, onEvent });
 
     this.#report = report;
     fill(this.#details, report.root);

@@ -2,15 +2,17 @@
 
 /** @import { OpenFile } from "./file.js" */
 /** @import { Context } from "./lesson.js" */
-/** @import { LessonCode } from "./protocol.js" */
+/** @import { LessonCode, Version } from "./protocol.js" */
 
 import { askToConfirm, Banner, button, describeError, download, element, setText } from "./dom.js";
 import { Editors } from "./editors.js";
 import { decode } from "./file.js";
 import { LessonFiles } from "./files.js";
 import { showView } from "./layout.js";
+import { chooseSide, replaceText } from "./replace.js";
 import { chosenLanguage, createStartForm, languageMenu, languageName } from "./start.js";
 import { FileTabs } from "./tabs.js";
+import { formatTime, showVersions } from "./version-list.js";
 
 const SOLUTION_QUESTION =
   "You have not completed this lesson yet, and its hints give away less. " +
@@ -25,11 +27,14 @@ export class CodePanel {
   #tabs = new FileTabs((name) => this.#select(name));
   #editors = new Editors((file, text) => this.files.edit(file, text));
   #state = element("span", { class: "save-state" });
+  #versions = button("Versions", () => this.#attempt(this.#listVersions()), "quiet");
   #reset = button("Reset", () => this.#attempt(this.#resetToStarter()), "quiet");
   #solution = button("Solution", () => this.#attempt(this.#showSolution()), "quiet");
   #problem = new Banner("alert");
   #note = new Banner("status");
   #start;
+  /** Whether the learner has been told that checks currently keep no version. */
+  #isVersionFailureReported = false;
 
   /** @param {Context} context */
   constructor(context) {
@@ -43,6 +48,7 @@ export class CodePanel {
       { class: "bar" },
       this.#tabs.root,
       this.#state,
+      this.#versions,
       this.#reset,
       this.#solution,
     );
@@ -63,6 +69,19 @@ export class CodePanel {
       this.#editors.focus(file, line);
     } else {
       this.#start.submit.focus();
+    }
+  }
+
+  /** Keeps the code that is about to be checked. A failure does not prevent the check. */
+  async keepCheckedVersion() {
+    const editable = this.files.all.filter((file) => !file.isLibrary && !file.problem);
+    try {
+      await this.files.versions.keep("check", editable);
+      this.#isVersionFailureReported = false;
+    } catch (error) {
+      if (this.#isVersionFailureReported) return;
+      this.#isVersionFailureReported = true;
+      this.#showNote(`The checked code could not be kept as a version: ${describeError(error)}`);
     }
   }
 
@@ -147,25 +166,17 @@ export class CodePanel {
     if (!file.conflict) {
       this.#problem.show(`${file.name} is not saved. ${error || file.error}`, rescue);
     } else if (file.conflict.current === null) {
-      const discard = button("Discard my version", () => {
-        file.resolveConflict();
-        this.files.refresh().then(() => this.focus());
-      });
+      const discard = button("Discard my version", () => this.#chooseSide(file, "other"));
       this.#problem.show(`${file.name} was deleted while you were editing it.`, rescue, discard);
     } else {
-      this.#offerVersions(file, rescue);
+      this.#offerSides(file, rescue);
     }
   }
 
   /** @param {OpenFile} file @param {HTMLElement} rescue */
-  #offerVersions(file, rescue) {
+  #offerSides(file, rescue) {
     // Both sides may change again while the buttons are shown.
     const other = () => decode(file.conflict?.current ?? "");
-    /** @param {string} kept @param {string} dropped */
-    const choose = (kept, dropped) => {
-      file.resolveConflict();
-      this.#replace(file, kept, dropped, "The conflict is resolved.");
-    };
     const compare = () => {
       const version = { name: file.name, text: other(), original: file.text };
       this.#editors.compare("The other version", [version], () => this.focus(file));
@@ -174,20 +185,58 @@ export class CodePanel {
     this.#problem.show(
       `Another editor or tab has changed ${file.name} while you were editing it.`,
       button("Compare", compare),
-      button("Keep mine", () => choose(file.text, other())),
-      button("Use the other", () => choose(other(), file.text)),
+      button("Keep mine", () => this.#chooseSide(file, "mine")),
+      button("Use the other", () => this.#chooseSide(file, "other")),
       rescue,
     );
   }
 
-  /** Sets a file's text, and offers to bring back the text that was dropped.
-   * @param {OpenFile} file @param {string} text @param {string} dropped @param {string} message */
-  #replace(file, text, dropped, message) {
-    this.files.edit(file, text);
-    this.focus(file);
-    if (text === dropped) return;
+  /** @param {OpenFile} file @param {"mine" | "other"} side */
+  async #chooseSide(file, side) {
+    const dropped = await chooseSide(this.files, file, side);
+    this.#offerUndo(file, dropped, "The conflict is resolved.");
+  }
 
-    const undo = () => this.#replace(file, dropped, file.text, "The replaced version is back.");
+  async #listVersions() {
+    const { files } = this;
+    const versions = await files.versions.list();
+    // The learner may have changed the language in the meantime.
+    if (files !== this.files) return;
+
+    showVersions(versions, files.all, {
+      compare: (file, version) => this.#compareVersion(file, version),
+      restore: (file, version) => this.#restoreVersion(file, version),
+    });
+  }
+
+  /** @param {OpenFile} file @param {Version} version */
+  #compareVersion(file, version) {
+    const texts = [{ name: file.name, text: version.text, original: file.text }];
+    const restore = button("Restore", () => this.#restoreVersion(file, version), "primary");
+    this.#select(file.name);
+    this.#editors.compare(formatTime(version), texts, () => this.focus(file), restore);
+  }
+
+  /** @param {OpenFile} file @param {Version} version */
+  #restoreVersion(file, version) {
+    return this.#replace(file, version.text, "restore", `${file.name} is restored.`);
+  }
+
+  /** @param {OpenFile} file @param {string} text @param {Version["reason"]} reason
+   * @param {string} message */
+  async #replace(file, text, reason, message) {
+    const dropped = await replaceText(this.files, file, text, reason);
+    this.#offerUndo(file, dropped, message);
+  }
+
+  /** @param {OpenFile} file @param {string | null} dropped @param {string} message */
+  #offerUndo(file, dropped, message) {
+    // The file may have been deleted, or belong to a language that is no longer shown.
+    const isOpen = this.files.all.includes(file);
+    this.focus(isOpen ? file : this.#shown);
+    if (!isOpen || dropped === null) return;
+
+    const undo = () => this.#replace(file, dropped, "restore", "The replaced version is back.");
     this.#showNote(message, button("Undo", undo));
   }
 
@@ -210,7 +259,7 @@ export class CodePanel {
     const [starter] = (await this.#fetchCode()).starter;
     const file = this.files.all.find((it) => it.name === starter.name);
     if (!file) throw new Error(`The starter code is for ${starter.name}, which does not exist.`);
-    this.#replace(file, starter.text, file.text, `${file.name} is the starter code again.`);
+    await this.#replace(file, starter.text, "reset", `${file.name} is the starter code again.`);
   }
 
   async #showSolution() {

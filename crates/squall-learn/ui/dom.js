@@ -46,12 +46,14 @@ export function describeError(error) {
 }
 
 /** Asks a question in a modal dialog.
- * @param {string} question @param {string} action @returns {Promise<boolean>} */
-export function askToConfirm(question, action) {
+ * @param {string} question @param {string} action @param {HTMLElement[]} extraButtons
+ * @returns {Promise<boolean>} */
+export function askToConfirm(question, action, ...extraButtons) {
   const choices = element("div", { class: "buttons" });
   const dialog = element("dialog", { "aria-label": question }, element("p", {}, question), choices);
   choices.append(
     button("Cancel", () => dialog.close(), "quiet"),
+    ...extraButtons,
     button(action, () => dialog.close(action), "primary"),
   );
   document.body.append(dialog);

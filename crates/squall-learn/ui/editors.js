@@ -56,15 +56,16 @@ export class Editors {
 
   /** Covers the editor with other versions of the learner's files.
    * @param {string} title @param {{ name: string, text: string, original: string }[]} versions
-   * @param {() => void} onClose */
-  compare(title, versions, onClose) {
+   * @param {() => void} onClose @param {HTMLElement} [action] */
+  compare(title, versions, onClose, action) {
     this.closeComparison();
     const { createDiff } = this.#codeMirror;
     const legend = createDiff
       ? [element("del", {}, "− only yours"), element("ins", {}, "+ only here")]
       : [];
     const close = button("Back to your code", onClose);
-    const bar = element("div", { class: "bar" }, element("h2", {}, title), ...legend, close);
+    const buttons = element("div", { class: "buttons" }, close, action);
+    const bar = element("div", { class: "bar" }, element("h2", {}, title), ...legend, buttons);
     const parent = element("div", { class: "versions" });
     const root = this.root.appendChild(element("div", { class: "comparison" }, bar, parent));
 

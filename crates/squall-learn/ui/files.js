@@ -3,8 +3,9 @@
 /** @import { Engine, Workspace } from "./protocol.js" */
 
 import { describeError } from "./dom.js";
-import { OpenFile } from "./file.js";
+import { decode, OpenFile } from "./file.js";
 import { DRAFT_PREFIX } from "./stored.js";
+import { Versions } from "./versions.js";
 
 /** A pause in typing of this length saves the files. */
 const AUTOSAVE_MS = 400;
@@ -21,6 +22,8 @@ export class LessonFiles {
   #onChange;
   #timer = 0;
   #isEdited = false;
+  /** The files that had a conflict after the last read or save. @type {OpenFile[]} */
+  #conflicting = [];
   /** Reads and saves take turns. Otherwise, a slow read would look like an outside change. */
   #queue = Promise.resolve();
   /** A refresh that is waiting for its turn. @type {Promise<void> | null} */
@@ -30,6 +33,7 @@ export class LessonFiles {
    * @param {() => void} onChange */
   constructor(engine, lesson, language, onChange) {
     this.language = language;
+    this.versions = new Versions(engine.versions(lesson, language));
     this.#engine = engine;
     this.#lesson = lesson;
     this.#onChange = onChange;
@@ -98,8 +102,25 @@ export class LessonFiles {
 
   /** @param {() => Promise<void>} task */
   #enqueue(task) {
-    this.#queue = this.#queue.then(task).then(this.#onChange).catch(reportError);
+    this.#queue = this.#queue
+      .then(task)
+      .then(() => this.#keepNewConflicts())
+      .then(this.#onChange)
+      .catch(reportError);
     return this.#queue;
+  }
+
+  /** Keeps both sides at once, since the learner may leave without choosing one. */
+  #keepNewConflicts() {
+    const known = this.#conflicting;
+    this.#conflicting = this.all.filter((file) => file.conflict);
+
+    for (const { name, text, conflict } of this.#conflicting.filter((it) => !known.includes(it))) {
+      const sides = [{ name, text }];
+      if (conflict?.current) sides.push({ name, text: decode(conflict.current) });
+      // Nothing is replaced yet. The learner's choice tries again, and reports a failure.
+      this.versions.keep("conflict", sides).catch(() => {});
+    }
   }
 
   async #write() {

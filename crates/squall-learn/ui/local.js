@@ -31,6 +31,13 @@ export function createEngine() {
       const keepalive = document.hidden && body.size < KEEPALIVE_BYTES_MAX;
       return fetchJson(`files/${lesson}`, { method: "PUT", body, keepalive });
     },
+    versions: (lesson) => ({
+      read: () => fetchJson(`versions/${lesson}`),
+      change(change) {
+        const body = new Blob([JSON.stringify(change)], { type: "application/json" });
+        return fetchJson(`versions/${lesson}`, { method: "POST", body });
+      },
+    }),
     progress: () => fetchJson("progress"),
     watch(listener) {
       const poll = () => {

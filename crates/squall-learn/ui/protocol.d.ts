@@ -109,6 +109,26 @@ export interface Workspace {
   files: SourceFile[];
 }
 
+/** An earlier text of one file, as both engines store it. */
+export interface Version {
+  /** Random hexadecimal digits. */
+  id: string;
+  name: string;
+  text: string;
+  reason: "check" | "reset" | "upload" | "conflict" | "restore";
+  /** Orders the versions of a program, even if the clock is set back. */
+  sequence: number;
+  /** Milliseconds since the Unix epoch. */
+  savedAt: number;
+}
+
+/** The stored versions of one program. `versions.js` validates and limits them. */
+export interface VersionStore {
+  read(): Promise<unknown[]>;
+  /** Resolves once `added` is on disk. If that fails, the ids in `removed` stay. */
+  change(change: { added: Version[]; removed: string[] }): Promise<void>;
+}
+
 export interface Session {
   /** Resolves with `done`. Rejects on `error`, on a crash, and with an AbortError after `stop`. */
   request(request: Request, onEvent?: (event: EngineEvent) => void): Promise<DoneEvent>;
@@ -130,6 +150,8 @@ export interface Engine {
     language: string,
     change: { name: string; text: string; base: string },
   ): Promise<{ isSaved: true } | { isSaved: false; current: string | null }>;
+  /** The local engine ignores `language`, and has one store for each directory. */
+  versions(lesson: string, language: string): VersionStore;
   /** Returns the stars by lesson. */
   progress(): Promise<Record<string, { stars: number; full: number }>>;
   /** Calls `listener` whenever another editor or tab may have changed files or stars. */

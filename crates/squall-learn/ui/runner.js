@@ -32,15 +32,17 @@ export class Runner {
 
   /** Rejects with an AbortError if the job is stopped or replaced.
    * @param {Request} request
-   * @param {{ usesProgram?: boolean, onEvent?: (event: EngineEvent) => void }} options
+   * @param {{ usesProgram?: boolean, isCheck?: boolean,
+   *   onEvent?: (event: EngineEvent) => void }} options
    * @returns {Promise<Job>} */
-  async run(request, { usesProgram = false, onEvent } = {}) {
+  async run(request, { usesProgram = false, isCheck = false, onEvent } = {}) {
     this.stop();
     this.#job = new AbortController();
     const { signal } = this.#job;
 
     try {
       if (usesProgram) await this.code?.files.prepareToRun();
+      if (isCheck) this.code?.keepCheckedVersion();
       signal.throwIfAborted();
 
       const session = this.#engine.connect(this.code?.files.language ?? DEFAULT_LANGUAGE);
