@@ -132,10 +132,10 @@ step_site() {
   export PATH=$scratch/site-node:$PATH SQUALL_BIN=$squall SQUALL_SITE=$target/public
   cd site/tests
   case $1 in
-    runtimes) node --test {archive,python,sessions,storage,typescript}.test.js ;;
+    runtimes) node --test {archive,compatibility,python,sessions,storage,typescript}.test.js ;;
     manual) node --test manual.test.js ;;
     mistakes) node --test --test-skip-pattern='^solution' course.test.js ;;
-    learner | figures) npm --prefix ../../tests/browser run "test:$1" ;;
+    learner | figures | versions) npm --prefix ../../tests/browser run "test:$1" ;;
     *)
       node --test --test-reporter=spec --test-name-pattern="^solution: $1" course.test.js |
         tee "$scratch/site.log"

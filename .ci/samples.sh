@@ -25,6 +25,7 @@ step_page_sample() {
   # A pattern that matches no test would otherwise pass.
   grep -q ' pass 8$' "$scratch/page.log"
   SQUALL_BIN=$squall npm run test:workspace
+  SQUALL_BIN=$squall npm run test:versions
 }
 
 step_client_sample() {

@@ -143,6 +143,33 @@ test("an upload replaces only the code that the learner agreed to replace", asyn
   assert.deepEqual(await code(tab), { "node.py": "uploaded", "extra.py": "extra" });
 });
 
+test("the code that an upload replaced can be restored in its lesson and language", async (t) => {
+  const tab = await openTab(t);
+  await edit(tab, "# mine");
+  await edit(tab, "// mine", "typescript");
+  await upload(tab, zip({ "01-echo/node.py": "uploaded", "01-echo/node.ts": "uploaded" }), true);
+
+  await tab.goto(new URL(`${ECHO}.html`, tab.url()).href);
+  await tab.click('button:text-is("Versions")');
+  const onlyRow = tab.locator("#version-list li", { hasText: "Before an upload" });
+  await onlyRow.getByText("Restore").click();
+  await tab.waitForSelector('.cm-line:has-text("# mine")');
+  assert.deepEqual(await code(await load(tab)), { "node.py": "# mine" });
+});
+
+test("an upload asks again before it replaces code that cannot be kept", async (t) => {
+  const tab = await openTab(t);
+  const archive = zip({ "01-echo/node.py": "uploaded" });
+  const huge = "#".repeat(2_000_000);
+  await edit(tab, huge);
+
+  const refuseLoss = (bytes) =>
+    engine.storage.upload(new File([bytes], "work.zip"), async (it) => !it.includes("too large"));
+  assert.match(await tab.evaluate(refuseLoss, new Uint8Array(archive)), /^Kept/);
+  assert.equal((await code(tab))["node.py"].length, huge.length);
+  assert.equal(await upload(tab, archive, true), "Restored 1 program.");
+});
+
 test("an unusable archive is refused with the cause, and changes nothing", async (t) => {
   const tab = await openTab(t);
   const files = { "squall-progress.txt": "01-echo 3", "01-echo/node.py": "intact" };

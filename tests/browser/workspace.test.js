@@ -129,6 +129,10 @@ test('neither the page nor another editor overwrites the other', async (t) => {
   await waitUntil(() => read().includes('Your first node'));
   await page.click('#workspace button:text-is("Undo")');
   await waitUntil(() => read() === '# theirs\n');
+
+  await page.click('button:text-is("Versions")');
+  await page.waitForSelector('#version-list li');
+  await assertAccessible(page, '#version-list');
 });
 
 test('text that could not be saved survives a reload', async (t) => {
@@ -260,7 +264,8 @@ test('the server requires its key, its host and its origin', async (t) => {
   }
 
   assert.equal(await status(`api/progress?key=${key}`), 200);
-  for (const path of ['api/progress', `api/files/${LESSON}`, 'api/engine']) {
+  const paths = ['api/progress', `api/files/${LESSON}`, `api/versions/${LESSON}`, 'api/engine'];
+  for (const path of paths) {
     assert.equal(await status(path), 403);
     assert.equal(await status(`${path}?key=${'0'.repeat(key.length)}`), 403);
     assert.equal(await status(`${path}?key=${key}`, { origin: 'http://other.invalid' }), 403);
