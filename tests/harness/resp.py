@@ -81,4 +81,5 @@ def encode_all(commands: Iterable[Words]) -> bytes:
 def _strip_terminator(data: bytes, length: int = 0) -> str:
     if len(data) < length + 2 or not data.endswith(b"\r\n"):
         raise ConnectionError("the connection closed before the end of the reply")
-    return data[:-2].decode()
+    # Binary values stay distinct, so they can be compared.
+    return data[:-2].decode(errors="surrogateescape")
