@@ -13,12 +13,14 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
+from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 import signals
+import stored_types
 from checks import require_writes
 from descriptors import SYSTEMS
 from features import FEATURES, Feature, stored_level
@@ -54,6 +56,7 @@ class Expected:
 
     receipts: dict[str, object]
     attempts: tuple[Attempt, ...]
+    contents: dict[str, Any]
 
 
 class Upgrade:
@@ -62,12 +65,14 @@ class Upgrade:
         self.cluster = Cluster(new.binary, name, directory / "live", ["n1", "n2", "n3"])
         self.load = PipelinedLoad(self.cluster, CLIENTS[name])
         self.attempts: list[Attempt] = []
+        self.contents: dict[str, Any] = {}
         self.backups: dict[Path, Expected] = {}
         self.step_began = time.monotonic()
 
     def run(self) -> None:
         with self.cluster, self.load:
             self.cluster.start_all(self.old.binary)
+            self.write_types("old", self.cluster.running()[0])
             self.load.start()
             self.continues("start the old version", self.old)
             self.back_up("old")
@@ -86,6 +91,7 @@ class Upgrade:
         first, second, leader = self.members_by_groups_led()
         self.replace(first, self.new, self.old)
         self.await_comparison(first)
+        self.write_types("mixed", leader)
         self.replace(second, self.new, self.old)
         self.replace(leader, self.old, self.old)
         # The writers would outrun a longer read. All writes are read once they have stopped.
@@ -153,8 +159,19 @@ class Upgrade:
             require(refusal, f"{member.name} accepted {feature.name} before the upgrade ended")
         self.attempts.append(Attempt(feature, key, is_available))
 
+    def write_types(self, prefix: str, member: Member) -> None:
+        """Stores collections, streams and the effects of scripts through an old member."""
+        if self.name not in stored_types.SYSTEMS:
+            return
+
+        def write(port: int) -> None:
+            self.contents.update(stored_types.write(port, self.old.level, prefix))
+
+        ask(self.cluster, member, write)
+        self.report("write every type", self.load.acknowledged())
+
     def expected(self) -> Expected:
-        return Expected(self.load.receipts(), tuple(self.attempts))
+        return Expected(self.load.receipts(), tuple(self.attempts), dict(self.contents))
 
     def kill_all(self) -> None:
         for member in self.cluster.running():
@@ -190,7 +207,7 @@ class Upgrade:
                 load.start()
                 load.progress(load.client_type.DEPTH)
             # Checking last also detects new writes that reuse the IDs of restored ones.
-            self.check(f"restore {file.name}", load, Expected(load.receipts(), expected.attempts))
+            self.check(f"restore {file.name}", load, replace(expected, receipts=load.receipts()))
 
     def check(self, step: str, load: PipelinedLoad, expected: Expected) -> None:
         """Reads every write through each member, and each attempt's key through one of them."""
@@ -202,6 +219,12 @@ class Upgrade:
             mismatch = ask(load.cluster, member, read)
             outcome = "accepted" if it.was_accepted else "refused"
             require(not mismatch, f"{it.key} was {outcome}, but on {member.name}, {mismatch}")
+
+        if expected.contents:
+            compare = partial(stored_types.mismatch, contents=expected.contents)
+            for member in members:
+                changed = ask(load.cluster, member, compare)
+                require(not changed, f"these keys differ on {member.name}: {changed}")
         self.report(step, len(expected.receipts))
 
     def report(self, step: str, writes: int) -> None:
