@@ -4,7 +4,8 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use super::{
-    Effort, Figure, Row, Target, build, checkers, hunts, peers, services, simulation, site, systems,
+    Effort, Figure, Row, Target, build, checkers, full_store, hunts, peers, services, simulation,
+    site, systems,
 };
 use crate::Error;
 
@@ -32,6 +33,7 @@ const TOPICS: &[Topic] = &[
     systems::RAFT_KV,
     systems::COMMANDS,
     systems::SCRIPTS,
+    full_store::TOPIC,
     systems::QUEUE,
     systems::CHAT,
     services::FILES,
