@@ -3,9 +3,6 @@
 
 api_baseline=${releases[-1]}
 semver_checks_version=0.51.0
-# cargo-semver-checks does not follow a re-export into another crate. A test in
-# squall/tests/it/runner_output.rs uses these under their released paths.
-moved_structs='squall_machines::command::(Schedule|Delay)'
 
 # Compares the public API of every crate with that of the latest release.
 step_api() {
@@ -66,11 +63,7 @@ write_api() {
 # compare_api OLD NEW
 compare_api() {
   "$tools/semver-checks/bin/cargo-semver-checks" semver-checks --release-type minor \
-    --baseline-rustdoc "$1" --current-rustdoc "$2" &>"$scratch/api.log" && return
-  # Each finding is an indented line after "Failed in:".
-  local findings
-  findings=$(sed -n '/^Failed in:/,/^$/{/^  [^ ]/p}' "$scratch/api.log")
-  [[ -n $findings ]] && ! grep -qvE "^  struct ($moved_structs), " <<<"$findings"
+    --baseline-rustdoc "$1" --current-rustdoc "$2" &>"$scratch/api.log"
 }
 
 # The examples of docs/rust.md, which are a workspace of their own.

@@ -256,6 +256,19 @@ step_limits() {
   python3 tests/limits/cache_memory.py "$squall"
 }
 
+# Compares the replies and effects of generated Lua scripts with those of Redis.
+step_generated_scripts() {
+  use_release_build
+  python3 tests/limits/scripts.py "$squall"
+  python3 tests/limits/scripts.py "$squall" --system store --seeds 2000..2250
+}
+
+# The memory of a half-full store levels off, and a rolling restart then causes no error.
+step_aging() {
+  use_release_build
+  python3 tests/operations/aging.py "$squall" --systems "$1"
+}
+
 step_nginx() {
   use_release_build
   python3 tests/proxy/nginx.py "$squall"

@@ -38,6 +38,7 @@ step_python_style() {
   sources+=(crates/squall-workbench/src/run/shim/file_hooks/*.py benches/bugs/{hunt.py,*/node.py})
   sources+=(tests/harness benches/services/*.py benches/flaky/hunt.py deploy/sweep/ray_sweep.py)
   sources+=(tests/postgres crates/squall-workbench/src/run/shim/course_hooks)
+  sources+=(tests/limits/script{s,_cases}.py tests/operations/{aging,stored_types}.py)
   local tests=(tests/nodes/{beginner,gossip,quorum,unanswered}.py tests/lazy)
   tests+=(tests/clients/*.py deploy/sweep/test_ray_sweep.py benches/flaky/python)
   tests+=(tests/{applications,limits,operations,proxy,servers,shims,course})
