@@ -37,6 +37,7 @@ import (
 	"sort"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -413,7 +414,7 @@ func (n *Node) endTurn() {
 		n.post("timer", Body{"type": "turn", "read": n.readCount, "own": own}, "", nil)
 		return
 	}
-	line := []byte(`{"src":"","dest":"timer","body":{"type":"turn","read":`)
+	line := append(n.out.AvailableBuffer(), `{"src":"","dest":"timer","body":{"type":"turn","read":`...)
 	n.write(append(strconv.AppendInt(line, n.readCount, 10), "}}\n"...))
 }
 
@@ -574,10 +575,14 @@ func (n *Node) guard(request *Message, call func()) {
 }
 
 func (n *Node) post(dest string, body Body, idName string, id any) {
-	said := Body{}
-	for key, value := range body {
-		if key != "msg_id" && key != "in_reply_to" {
-			said[key] = value
+	said := body
+	_, hasID := body["msg_id"]
+	if _, isReply := body["in_reply_to"]; hasID || isReply || idName != "" || body == nil {
+		said = Body{}
+		for key, value := range body {
+			if key != "msg_id" && key != "in_reply_to" {
+				said[key] = value
+			}
 		}
 	}
 	if idName != "" {
@@ -796,10 +801,33 @@ func decode(text []byte, into any) error {
 			return nil
 		}
 		return json.Unmarshal(text, into)
-	case *int64, *float64, *bool, *string:
+	case *int64:
+		if number, err := strconv.ParseInt(string(text), 10, 64); err == nil {
+			*into = number
+			return nil
+		}
+		return json.Unmarshal(text, into)
+	case *float64, *bool, *string:
 		return json.Unmarshal(text, into)
 	}
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	return decoder.Decode(into)
+	reused := decoders.Get().(*reusableDecoder)
+	reused.input.Reset(text)
+	if err := reused.decoder.Decode(into); err != nil {
+		return err // a decoder remembers its error, so this one is dropped
+	}
+	decoders.Put(reused)
+	return nil
 }
+
+// reusableDecoder keeps its buffers from one value to the next.
+type reusableDecoder struct {
+	input   bytes.Reader
+	decoder *json.Decoder
+}
+
+var decoders = sync.Pool{New: func() any {
+	reused := &reusableDecoder{}
+	reused.decoder = json.NewDecoder(&reused.input)
+	reused.decoder.UseNumber()
+	return reused
+}}
