@@ -23,7 +23,7 @@ pub(crate) static RESCUE_READERS: &[(&str, RescueContents)] =
 enum StatelessSystem {
     /// An HTTP load balancer and cache.
     #[command(after_help = squall_balancer::EXAMPLES)]
-    Balancer(squall_balancer::BalancerArgs),
+    Balancer(Box<squall_balancer::BalancerArgs>),
     /// Agents that track which members of a group are alive.
     #[command(after_help = squall_gossip::EXAMPLES)]
     Gossip(squall_gossip::GossipArgs),

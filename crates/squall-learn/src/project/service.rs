@@ -1,7 +1,7 @@
 //! The learner's service: builds it, and tests it with `squall test --cluster`.
 
-use std::cell::OnceCell;
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 use std::{env, fs};
 
 use squall_commands::hunt::try_find_violation;
@@ -41,7 +41,7 @@ pub(crate) struct Service {
     /// The shell code that starts the program named `$program`.
     command: String,
     /// The reason why the servers run in real time, once there is one.
-    real_time_reason: OnceCell<String>,
+    real_time_reason: OnceLock<String>,
     options: RunOverrides,
 }
 
@@ -82,7 +82,7 @@ impl Service {
             None if lesson.metadata().real_time => Some("this lesson runs in real time".to_owned()),
             None => platform::check_simulation().err(),
         };
-        let real_time_reason = reason.map(OnceCell::from).unwrap_or_default();
+        let real_time_reason = reason.map(OnceLock::from).unwrap_or_default();
         Ok(Self { lesson, session, main_file, command, real_time_reason, options: options.clone() })
     }
 

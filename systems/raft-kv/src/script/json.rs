@@ -67,7 +67,7 @@ impl Encoder<'_> {
                 return Err(serialization_error("number: must not be NaN or Inf"));
             }
             Value::Integer(number) if number.unsigned_abs() < PLAIN_INTEGER_LIMIT => {
-                write!(self.out, "{number}")?
+                write!(self.out, "{number}")?;
             }
             Value::Integer(_) | Value::Number(_) => {
                 self.out.extend(&*self.format.call::<LuaString>(("%.14g", value))?.as_bytes());

@@ -12,7 +12,9 @@ use std::sync::Arc;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{StatusLine, print_stdout};
 use squall_terminal::stop;
-use squall_workbench::{MinimizeOptions, RunVerdict, SavedRunDir, Store, sweep_with_exceptions};
+use squall_workbench::{
+    ClockChoice, MinimizeOptions, RunVerdict, SavedRunDir, Store, check_run, sweep_with_exceptions,
+};
 
 pub(crate) use self::merge::copy_dir;
 pub use self::merge::merge;
@@ -21,9 +23,7 @@ use self::shard::ShardWriter;
 use self::tally::{SeedEntry, SweepTally};
 use super::command_line::CommandLine;
 use super::junit::JunitReport;
-use super::{
-    ClockChoice, TestRequest, execute_plan, probe_clock_fallback, run_dir_name, series, suggestion,
-};
+use super::{TestRequest, execute_plan, run_dir_name, run_in_virtual_time, series, suggestion};
 use crate::minimal_plan::MinimalPlan;
 
 /// Maximum number of failing seeds to save in full, ordered by severity and then by seed.
@@ -137,4 +137,11 @@ fn save_worst_runs(
     }
     worst.iter().try_for_each(SavedRunDir::mark_latest)?;
     Ok(runs)
+}
+
+/// Runs a seed in virtual time. Returns the fallback if a program used its own clock.
+fn probe_clock_fallback(request: &TestRequest, seed: u64) -> Result<Option<ClockChoice>, Failure> {
+    let plan = Arc::new(request.generate_plan(seed));
+    let checked = check_run(&plan, run_in_virtual_time(&plan, None)?);
+    Ok(request.timing.fallback_after_run(&request.settings, &checked.findings)?)
 }
