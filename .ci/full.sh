@@ -95,6 +95,11 @@ step_lessons() {
   "$xtask" lessons --piece --part "$1" --bin "$squall"
 }
 
+step_launchers() {
+  use_release_build
+  python3 tests/course/launchers.py "$squall" --count 10 --jobs 2
+}
+
 # The text, a starter and a solution of each session and design problem.
 step_sessions() {
   has_namespaces || return 0

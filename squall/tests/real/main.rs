@@ -73,6 +73,7 @@ mod queue;
 mod queue_members;
 mod queue_signals;
 mod relocated;
+mod repeated_checks;
 mod robustness;
 mod runtimes;
 mod scripts;

@@ -6,6 +6,7 @@
 mod benchmark;
 mod build;
 mod checkers;
+mod checks;
 mod full_store;
 mod hunts;
 mod machine;

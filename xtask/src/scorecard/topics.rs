@@ -4,8 +4,8 @@ use std::sync::LazyLock;
 use std::time::Duration;
 
 use super::{
-    Effort, Figure, Row, Target, build, checkers, full_store, hunts, peers, services, simulation,
-    site, systems,
+    Effort, Figure, Row, Target, build, checkers, checks, full_store, hunts, peers, services,
+    simulation, site, systems,
 };
 use crate::Error;
 
@@ -24,6 +24,7 @@ const TOPICS: &[Topic] = &[
     hunts::TOPIC,
     hunts::SERVERS,
     hunts::COMMANDS,
+    checks::TOPIC,
     simulation::PROGRAMS,
     simulation::ENGINE,
     simulation::SIMULATORS,
