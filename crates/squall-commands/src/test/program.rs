@@ -5,6 +5,7 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
+use std::sync::OnceLock;
 
 use squall_workbench::shim::{self, LaunchMode};
 use squall_world::ProcessSpec;
@@ -151,12 +152,21 @@ pub fn outdated_nodejs_version() -> Option<String> {
 }
 
 fn node_version_if_outdated(node: &str) -> Option<String> {
+    // Each test of a check asks again. An outdated version may be replaced during a `watch`.
+    static UP_TO_DATE: OnceLock<String> = OnceLock::new();
+    if UP_TO_DATE.get().is_some_and(|known| known == node) {
+        return None;
+    }
+
     let version = platform::query_version(&[node, "--version"])?;
     let version = version.trim_start_matches('v');
     let mut numbers = version.split('.').map_while(|number| number.parse().ok());
     let number = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
     let [first, next] = TYPESCRIPT_SINCE;
     let runs_it = number >= next || (number >= first && number.0 == first.0);
+    if runs_it {
+        UP_TO_DATE.get_or_init(|| node.to_owned());
+    }
     (!runs_it).then(|| version.to_owned())
 }
 

@@ -43,10 +43,10 @@ const resolved = new Map();
 const words = new Set();
 
 /** Loading the TypeScript parser costs several times as much as starting Node.js, so the launchers
- * of a pool share its results. @param {string} source */
-function stripTypes(source) {
-  const hash = require("node:crypto").createHash("sha256").update(source).digest("hex");
-  const cached = path.join(__dirname, `${hash}.js`);
+ * of a pool share its results. @param {string} filename @param {string} source */
+function stripTypes(filename, source) {
+  const { dev, ino, size, mtimeNs } = fs.statSync(filename, { bigint: true });
+  const cached = path.join(__dirname, `${dev}-${ino}-${size}-${mtimeNs}.js`);
   if (fs.existsSync(cached)) return fs.readFileSync(cached, "utf8");
 
   const stripped = nodeModule.stripTypeScriptTypes(source);
@@ -62,7 +62,7 @@ function compile(filename) {
   let file = compiled.get(filename);
   if (file) return file;
   let source = fs.readFileSync(filename, "utf8").replace(/^#!.*/, "");
-  if (/\.[cm]?ts$/.test(filename)) source = stripTypes(source);
+  if (/\.[cm]?ts$/.test(filename)) source = stripTypes(filename, source);
   if (filename.endsWith(".json")) source = `module.exports = ${source}`;
   for (const word of source.match(/[\w$]+/g) ?? []) words.add(word);
   file = { source };
