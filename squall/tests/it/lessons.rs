@@ -128,10 +128,10 @@ fn a_language_without_a_starter_gets_a_skeleton_or_the_specification() {
 }
 
 #[test]
-fn the_next_steps_name_the_lesson_unless_its_directory_does() {
+fn the_next_steps_need_no_lesson_number_in_any_directory() {
     let shell = Shell::new();
     shell.run("learn start 2").assert_stdout_contains("squall learn check  ");
-    shell.run("learn start 2 --dir again").assert_stdout_contains("squall learn check 2  ");
+    shell.run("learn start 2 --dir again").assert_stdout_contains("squall learn check  ");
 }
 
 #[test]

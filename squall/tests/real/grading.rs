@@ -159,7 +159,9 @@ fn provisional_stars_are_counted_separately() {
 fn the_table_names_the_file_that_was_graded() {
     let shell = Shell::new();
     shell.run("learn start 8 --lang python --dir ada/week8").assert_code(0);
+    run(&shell, "learn grade ada --lesson 7").assert_stdout_contains("missing");
 
+    fs::remove_file(shell.path("ada/week8/squall-lesson.txt")).unwrap();
     run(&shell, "learn grade ada --lesson 7 --timeout 0.1").assert_stdout_contains("week8/node.py");
 }
 

@@ -124,7 +124,13 @@ fn a_short_script_leaves_the_fork_as_its_effects_leave_a_replica() {
     let mut fork = Store::default();
     let mut replica = Store::default();
     for _ in 0..3 {
-        let (effects, _) = fork.evaluate_in_place(AT, &command).unwrap();
+        // An attempt can run out of CPU time, and its fork is then discarded.
+        let before = fork.clone();
+        let attempt = |_| {
+            fork = before.clone();
+            fork.evaluate_in_place(AT, &command)
+        };
+        let (effects, _) = (0..100).find_map(attempt).unwrap();
         replica.apply(AT, &effects).unwrap();
         assert_eq!(fork, replica);
     }

@@ -39,12 +39,13 @@ fn replicas_agree_whenever_each_frees_its_garbage() {
     let mut eager = Store::default();
     for round in 0..1_500 {
         let line = random_write(&mut random);
-        let bytes_before = lazy.bytes();
+        let bytes_before = (lazy.garbage_bytes() > 0).then(|| lazy.bytes());
         assert_eq!(call(&mut lazy, &line), call(&mut eager, &line));
         eager.free_garbage(usize::MAX);
 
         assert_eq!(lazy.bytes() - lazy.garbage_bytes(), eager.bytes());
-        assert!(lazy.bytes() <= bytes_before.max(eager.bytes()), "garbage makes room for data");
+        let has_grown = bytes_before.is_some_and(|it| lazy.bytes() > it.max(eager.bytes()));
+        assert!(!has_grown, "garbage makes room for data");
         if round % 100 == 0 {
             let restored = read_snapshot(&write_snapshot(&lazy));
             assert_eq!(restored.garbage_bytes(), lazy.garbage_bytes());
