@@ -64,6 +64,7 @@ os.read(0, 1)";
 fn a_change_that_cannot_be_delivered_withholds_the_others() {
     for (before, script, reason, after) in [
         ("mkdir old; : > old/a", "mv old new; : > new/report.xml", "renamed old", "! -e new"),
+        ("echo 1 > cov.csv; : > a", "rm a; mv cov.csv b; : > cov.csv", "renamed a", "-s cov.csv"),
         (": > a", "mv a b", "removed or renamed a", "! -e b"),
         (": > db; : > db-journal", "echo > db; rm db-journal", "renamed db-journal", "! -s db"),
         ("mkdir .git", ": > .git/HEAD", "belongs to Git", "! -e .git/HEAD"),

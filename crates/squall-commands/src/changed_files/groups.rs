@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::ffi::OsStr;
-use std::fs::File;
+use std::fs::{self, File};
 use std::io::Read;
 use std::path::Path;
 
@@ -73,7 +73,29 @@ impl<'a> Groups<'a> {
         for entries in report_dirs.into_values() {
             groups.add_directory(entries);
         }
+        groups.join_rotated_reports();
         groups
+    }
+
+    /// A report whose earlier contents were moved to another file must not arrive without that.
+    fn join_rotated_reports(&mut self) {
+        let mut by_size: BTreeMap<u64, Vec<&Path>> = BTreeMap::new();
+        for &change in &self.others {
+            let file = new_metadata(change).filter(|it| it.is_file() && it.len() > 0);
+            if let (Some(file), Some(copy)) = (file, &change.copy) {
+                by_size.entry(file.len()).or_default().push(copy);
+            }
+        }
+
+        let is_rotated = |change: &&FileChange| {
+            let size = fs::metadata(&change.original).map_or(0, |it| it.len());
+            by_size.get(&size).is_some_and(|copies| {
+                let earlier = fs::read(&change.original).ok();
+                copies.iter().any(|copy| fs::read(copy).ok() == earlier)
+            })
+        };
+        let rotated = self.reports.extract_if(.., |report| report.iter().any(is_rotated));
+        self.others.extend(rotated.flatten());
     }
 
     fn add_file(&mut self, change: &'a FileChange) {
