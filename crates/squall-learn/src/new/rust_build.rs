@@ -5,6 +5,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 
 use squall_terminal::exit::Failure;
+use squall_terminal::out::print_stderr;
 use squall_workbench::shim::cache_dir;
 
 use crate::tools::{RUST, compile, succeeds_quietly};
@@ -31,6 +32,9 @@ pub(super) fn build(project: &Path) -> Result<PathBuf, Failure> {
 
     let shared = SharedTarget::acquire(project, program.exists()).ok();
     let target = shared.as_ref().map_or(&output, |shared| &shared.dir);
+    if !target.join("release").exists() {
+        print_stderr("squall: compiling the Rust library; later checks will be much faster");
+    }
     compile(
         &RUST,
         project,
