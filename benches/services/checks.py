@@ -17,7 +17,7 @@ from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path.insert(0, str(ROOT / "tests"))
-from harness.lessons import SOURCES, mistakes, node_lessons, started  # noqa: E402
+from harness.lessons import SOURCES, mistakes, node_lessons, started
 
 CHECKED_LESSONS = (7, 14, 22)
 MISTAKE_LESSONS = (2, 5, 7, 10, 13, 14, 15, 19, 22, 23)

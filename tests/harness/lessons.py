@@ -1,5 +1,7 @@
 """Sets up a lesson's directory with its sample solution, or with one of its listed mistakes."""
 
+from __future__ import annotations
+
 import subprocess
 import tempfile
 from collections.abc import Iterator

@@ -95,3 +95,13 @@ fn a_check_begins_with_the_last_failure_and_sees_an_edit() {
     exercise.check("", "1").assert_code(0).assert_stdout_contains("passes now");
     assert!(!exercise.check("--star 2", "1").stdout.contains(RETRY));
 }
+
+#[test]
+#[ignore = "needs Node.js"]
+fn the_prototypes_of_a_launcher_hide_no_mistake() {
+    let mut exercise = Exercise::start("typescript", "node.ts");
+    let mistake = "count(name, delta); if (structuredClone([]).constructor === Array) total++;";
+    exercise.solution = exercise.solution.replace("count(name, delta);", mistake);
+    exercise.solve("");
+    exercise.check("--json --star 1", "1").assert_code(1).assert_stdout_contains("broken");
+}

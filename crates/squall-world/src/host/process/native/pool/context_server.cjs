@@ -26,8 +26,12 @@ const END_OF_TURN = '"dest":"timer","body":{"type":"turn"';
 const HELD_OUTPUT_MAX = 1 << 16;
 const READ_BYTES = 1 << 16;
 // The classes whose instances Node.js creates for a script, such as the errors of `fs`.
+/** @type {Function[]} */
 const SHARED_CLASSES = [Array, ArrayBuffer, Date, Error, Function, Map, Object, Promise];
 SHARED_CLASSES.push(RangeError, RegExp, Set, SyntaxError, TypeError, Uint8Array);
+// Code that could notice that those instances have the launcher's prototypes.
+const PROTOTYPE_USE =
+  /\.constructor\s*[=!]=|==\s*\S+\.constructor\b|PrototypeOf|__proto__|[dD]eep(Strict)?Equal/;
 /** @type {{begin(realm: any): void, readLine(): string, send(text: string): void,
  *   onStop(handler: () => void): void} | undefined} */
 const shim = Reflect.get(globalThis, Symbol.for("squall.shim"));
@@ -41,6 +45,12 @@ const compiled = new Map();
 const resolved = new Map();
 /** @type {Set<string>} The identifiers in the files that have been read. */
 const words = new Set();
+let usesPrototypes = false;
+
+/** squall then uses ordinary processes. A hunt cannot afford them, and relies on its trial run. */
+function exitIfUnsuitable() {
+  if (usesPrototypes && !process.env.SQUALL_HUNT) process.exit(1);
+}
 
 /** Loading the TypeScript parser costs several times as much as starting Node.js, so the launchers
  * of a pool share its results. @param {string} filename @param {string} source */
@@ -66,6 +76,8 @@ function compile(filename) {
   if (filename.endsWith(".json")) source = `module.exports = ${source}`;
   for (const word of source.match(/[\w$]+/g) ?? []) words.add(word);
   file = { source };
+  usesPrototypes ||= path.basename(filename) !== "squall.js" && PROTOTYPE_USE.test(source);
+  exitIfUnsuitable();
   try {
     const wrapped = `(function (exports, require, module, __filename, __dirname) {${source}\n})`;
     file.commonJs = new vm.Script(wrapped, { filename });
@@ -144,6 +156,7 @@ class Copy {
       if (value === null) delete process.env[name];
       else process.env[name] = value;
     }
+    exitIfUnsuitable();
     Reflect.get(process, Symbol.for("squall.syncs"))?.begin(env.SQUALL_SYNC_LOG);
 
     this.stdin = Object.assign(new EventEmitter(), { setEncoding() {} });
