@@ -64,8 +64,8 @@ pub trait Protocol {
         false
     }
 
-    /// Returns whether an encoded reply counts as an error in the metrics, although the node did not
-    /// refuse the request.
+    /// Returns whether an encoded reply counts as an error in the metrics, although the node did
+    /// not refuse the request.
     fn is_error_reply(&self, _reply: &[u8]) -> bool {
         false
     }

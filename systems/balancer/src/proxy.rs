@@ -3,8 +3,9 @@
 //! | failure | retried |
 //! |---|---|
 //! | no connection | always, since nothing was sent |
-//! | the connection breaks before the response is passed on | if the method is idempotent, the body was buffered, and the budget allows it |
-//! | timeout, or an error status | never, since that would add load to a back end that is struggling |
+//! | the connection breaks before the response is passed on | if the method is idempotent, the body
+//! was buffered, and the budget allows it | | timeout, or an error status | never, since that would
+//! add load to a back end that is struggling |
 
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;

@@ -57,8 +57,8 @@ struct SharedTarget {
 
 impl SharedTarget {
     /// Cargo tells local packages apart only by their names and modification times. The package
-    /// `node` is therefore removed whenever another project has built it, and a project with further
-    /// local packages cannot use the directory.
+    /// `node` is therefore removed whenever another project has built it, and a project with
+    /// further local packages cannot use the directory.
     fn acquire(project: &Path, was_built: bool) -> io::Result<Self> {
         let manifest = fs::read_to_string(project.join("Cargo.toml"))?;
         let is_local = |line: &str| line.contains("path") && !line.starts_with("squall-");

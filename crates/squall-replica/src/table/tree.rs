@@ -1,7 +1,7 @@
 //! The nodes of a table, which form a B+ tree with path copying.
 //!
-//! A search only reads, and returns a [`Position`]. A change then copies the shared nodes on the way
-//! to that position, so its cost is logarithmic in the size of the table.
+//! A search only reads, and returns a [`Position`]. A change then copies the shared nodes on the
+//! way to that position, so its cost is logarithmic in the size of the table.
 //!
 //! - Keys are in ascending order, and all leaves have the same depth.
 //! - Only the root can be empty, apart from the nodes that [`Node::release_before`] has freed.
@@ -32,8 +32,8 @@ pub(super) struct Child<K, V> {
     pub(super) node: Node<K, V>,
 }
 
-/// The index of a child at each level, with the top level in the lowest bits. The default path leads
-/// to the first leaf.
+/// The index of a child at each level, with the top level in the lowest bits. The default path
+/// leads to the first leaf.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Path(u64);
 

@@ -1,8 +1,8 @@
 //! The launchers that all runs of one check or sweep share.
 //!
-//! Most of a short run is spent on starting interpreters. While [`SharedLaunchers`] exists, every run
-//! in virtual time therefore takes its nodes from one [`ProcessPool`]. If a program misbehaves there,
-//! the run is repeated with ordinary processes, which give the diagnosis and the logs.
+//! Most of a short run is spent on starting interpreters. While [`SharedLaunchers`] exists, every
+//! run in virtual time therefore takes its nodes from one [`ProcessPool`]. If a program misbehaves
+//! there, the run is repeated with ordinary processes, which give the diagnosis and the logs.
 //!
 //! Launchers keep the programs' compiled code, so they must not outlive an edit.
 

@@ -8,8 +8,8 @@ use super::lua::limit_error;
 
 /// Maximum size of an encoded value. A larger one stops the script.
 const ENCODED_BYTES_MAX: usize = 32 << 20;
-/// Maximum number of values that one call unpacks, just below the size of Lua's stack. More stop the
-/// script.
+/// Maximum number of values that one call unpacks, just below the size of Lua's stack. More stop
+/// the script.
 pub(super) const RESULTS_MAX: usize = 7_900;
 pub(super) const TOO_MANY_VALUES: &str = "7,900 values in one call";
 

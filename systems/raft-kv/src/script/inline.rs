@@ -1,8 +1,8 @@
 //! Runs short scripts on the member's thread, which saves two context switches for each.
 //!
 //! An attempt has little time and memory, and no library function that could be slow or recurse
-//! deeply. If the script needs more, or Lua raises any error, the attempt is discarded, and a script
-//! thread starts over.
+//! deeply. If the script needs more, or Lua raises any error, the attempt is discarded, and a
+//! script thread starts over.
 
 use std::cell::RefCell;
 use std::panic::{AssertUnwindSafe, catch_unwind};

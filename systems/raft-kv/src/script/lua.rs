@@ -33,8 +33,8 @@ const WORD_BYTES_KEPT: usize = 1 << 10;
 const CHUNK_NAME: &str = "@user_script";
 /// Lua's error for a failed allocation.
 const OUT_OF_MEMORY: &str = "not enough memory";
-/// Allocations fail only this far beyond the largest allowance. Lua reports a stack that cannot grow
-/// with many different messages, but the allowance has been exceeded by then.
+/// Allocations fail only this far beyond the largest allowance. Lua reports a stack that cannot
+/// grow with many different messages, but the allowance has been exceeded by then.
 const STACK_RESERVE_BYTES: usize = 8 << 20;
 
 /// The state of the current run.

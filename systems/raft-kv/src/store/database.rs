@@ -153,8 +153,8 @@ impl Database {
         }
     }
 
-    /// Pads a string with zeros to at least `length`, and overwrites the bytes at the offset of each
-    /// patch. Returns its new length.
+    /// Pads a string with zeros to at least `length`, and overwrites the bytes at the offset of
+    /// each patch. Returns its new length.
     pub(super) fn edit_string(
         &mut self,
         key: &[u8],

@@ -203,7 +203,8 @@ impl ClockChoice {
             ..self.apply(settings)
         };
         let plan = Arc::new(plan_with(&calm, 0, self.clock, &[]));
-        // The copies of one launcher have the same addresses, which would hide a dependence on them.
+        // The copies of one launcher have the same addresses, which would hide a dependence on
+        // them.
         observe_confirmed(&Runner::new(!self.has_shims, None), &plan)
             .map(|it| (it.report, it.traffic))
     }

@@ -1,9 +1,9 @@
 //! Frees the elements of deleted collections.
 //!
 //! A small collection is freed at once. A large one would stall the member, so its elements stay in
-//! the table as garbage, which counts toward the memory limit. The member frees it between requests,
-//! and each write frees as much as it adds. Replicas thus differ in their garbage, and no result or
-//! digest may depend on it.
+//! the table as garbage, which counts toward the memory limit. The member frees it between
+//! requests, and each write frees as much as it adds. Replicas thus differ in their garbage, and no
+//! result or digest may depend on it.
 
 use super::elements::{Collections, Row, element_name, element_size};
 
@@ -48,7 +48,8 @@ impl Collections {
         self.elements.iter().filter(|(key, _)| !self.is_dropped(key))
     }
 
-    /// Frees elements of a deleted collection until a limit is reached. Returns whether none is left.
+    /// Frees elements of a deleted collection until a limit is reached. Returns whether none is
+    /// left.
     fn free_elements(&mut self, id: u64, count_max: usize, bytes_max: usize) -> bool {
         let start = id.to_be_bytes();
         let end = (id + 1).to_be_bytes();

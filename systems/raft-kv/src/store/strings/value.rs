@@ -1,7 +1,7 @@
 //! The bytes of a string.
 //!
-//! A long string is stored in pages. Scripts, transactions and snapshots share it with the store, so
-//! a change has to copy the pages that it touches, but never the whole string.
+//! A long string is stored in pages. Scripts, transactions and snapshots share it with the store,
+//! so a change has to copy the pages that it touches, but never the whole string.
 
 use std::borrow::Cow;
 use std::ops::Range;

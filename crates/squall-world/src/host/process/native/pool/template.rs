@@ -1,7 +1,7 @@
 //! An interpreter that has loaded a script's imports, and forks a launcher for each node.
 //!
-//! Python fixes its hash seed when it starts, so each seed needs an interpreter. With a template, it
-//! needs only one, however many nodes and threads there are.
+//! Python fixes its hash seed when it starts, so each seed needs an interpreter. With a template,
+//! it needs only one, however many nodes and threads there are.
 //!
 //! The template's standard input is a socket. Each request and response is a process ID:
 //!
