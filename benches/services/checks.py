@@ -50,7 +50,7 @@ def run_timed(directory: Path, *command: str) -> tuple[str, float]:
 def check_cpu_seconds(lesson: Path, language: str, squall: str) -> float:
     with started(squall, lesson, language) as source:
         if language == "go":  # fills Go's build cache
-            run_timed(source.parent, squall, "learn", "check", "--star", "1")
+            run_timed(source.parent, squall, "learn", "check")
         output, seconds = run_timed(source.parent, squall, "learn", "check", "--json")
     assert json.loads(output.splitlines()[-1])["stars"] == 3, output
     return seconds

@@ -91,8 +91,8 @@ KEYS = [
     constant("SCAN 0 TYPE list COUNT 10"),
     *(constant(f"{name} key:{{mid}}", undo=RESTORE_KEY) for name in ("DEL", "UNLINK")),
     linear("DEL tmp", before="COPY set tmp", is_single=True),
-    # Redis frees the elements in another thread, and squall during later writes.
-    constant("UNLINK tmp", before="COPY set tmp", is_single=True),
+    # The reply comes at once, but the CPU time includes the freeing that follows it.
+    linear("UNLINK tmp", before="COPY set tmp", is_single=True),
     constant("COPY key:{mid} tmp REPLACE"),
     *(linear(f"COPY {key} tmp REPLACE") for key in LARGE_KEYS),
     constant("RENAME key:{mid} tmp:{i}", undo="RENAME tmp:{i} key:{mid}"),
