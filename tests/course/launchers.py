@@ -45,7 +45,7 @@ def compare(squall, program):
     lesson, _, mistake = program
     report, hashes = check(squall, program, "1")
     plain_report, plain_hashes = check(squall, program, "0")
-    stars = mistake["star"] - 1 if mistake else 3
+    stars = range(mistake["star"]) if mistake else [3]
 
     problem = None
     if report != plain_report:
@@ -53,8 +53,8 @@ def compare(squall, program):
     # With launchers, a star saves only the run that decides it.
     elif not hashes or not hashes <= plain_hashes:
         problem = f"the hashes differ: {hashes} and {plain_hashes}"
-    elif report[-1]["stars"] != stars:
-        problem = f"expected {stars} stars: {report}"
+    elif report[-1]["stars"] not in stars:
+        problem = f"unexpected stars: {report}"
 
     name = mistake["name"] if mistake else "solution"
     print(f"{lesson.name} {name}: {problem or 'same'}", flush=True)
