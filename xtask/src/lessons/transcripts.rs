@@ -23,6 +23,8 @@ pub(super) fn check_transcript(
         let start = ["learn", "start", &number, "--lang", "python", "--dir", "text"];
         place.run_squall(&start, &home)?;
         dir = home.join("text");
+        // The text's own `learn start` must not find itself inside a lesson's directory.
+        fs::remove_file(dir.join("squall-lesson.txt")).ok();
     }
     let text = read_file(&lesson.dir.join("lesson.md"))?;
     let mut complaints = String::new();
