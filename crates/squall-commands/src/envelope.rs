@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use squall_terminal::exit::{Failure, INTERRUPTED};
+use squall_terminal::exit::INTERRUPTED;
 use squall_terminal::out::shell_quote;
 use squall_terminal::stop;
 use squall_workbench::RunVerdict;
@@ -57,13 +57,13 @@ impl Envelope<'_> {
         self.line("verdict", own, fields)
     }
 
-    /// Writes the whole search as one test case, followed by the user's tests that failed in it.
-    pub(crate) fn write_junit(
+    /// Adds the whole search as one test case, followed by the user's tests that failed in it.
+    pub(crate) fn add_to_junit(
         self,
-        mut junit: JunitReport,
+        junit: &mut JunitReport,
         verdict: RunVerdict,
         results: Vec<CaseResult>,
-    ) -> Result<(), Failure> {
+    ) {
         for CaseResult { test, reason, report, plan, took } in results {
             let details = match plan {
                 Some(plan) => {
@@ -74,7 +74,6 @@ impl Envelope<'_> {
             let seconds = took.map(|took| took.as_secs_f64());
             junit.add(TestCase { seed: self.seed, test, verdict, reason, details, seconds });
         }
-        junit.write(self.workload, verdict)
     }
 
     fn line(self, kind: &str, own: Value, fields: Value) -> String {

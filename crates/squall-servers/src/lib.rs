@@ -72,7 +72,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 pub use self::activity::ACTIVITY_FILE;
 pub use self::antithesis::{FailedAssertion, SdkRecords};
-pub use self::drivers::{TestCounts, TestOutput, runner_variables};
+pub use self::drivers::{TestCounts, TestOutput, last_driver_outputs, runner_variables};
 use self::faults::leader::LeaderTracker;
 pub use self::file::{ClusterFile, Overrides};
 use self::host::{Mailbox, Network, ServerHost};

@@ -8,7 +8,7 @@ use super::runner::EXCERPT_LINES;
 ///
 /// Runners name a test before its failure, and again in a summary. A section extends to the name of
 /// another failed test, and a test's longest section has its details.
-pub(super) fn excerpt_of(test: &str, failed: &[String], output: &str) -> String {
+pub(crate) fn excerpt_of(test: &str, failed: &[String], output: &str) -> String {
     if failed.len() < 2 {
         return TestOutput::new(output).excerpt(EXCERPT_LINES).join("\n");
     }

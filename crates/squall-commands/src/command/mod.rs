@@ -32,6 +32,7 @@ use squall_workbench::RunVerdict;
 use squall_workbench::command_hunt::{CommandHunt, Executor};
 use squall_world::variations::Variation;
 
+pub(crate) use self::excerpts::excerpt_of;
 pub(crate) use self::plan::CommandPlan;
 pub(crate) use self::replay::replay;
 use self::report::{Report, Verb};

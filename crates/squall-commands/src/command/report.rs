@@ -197,8 +197,10 @@ impl Report {
         }
         let dir = self.save(store)?;
 
-        if let Some(junit) = junit {
-            self.envelope().write_junit(junit, self.verdict, self.junit_cases(dir.as_deref()))?;
+        if let Some(mut junit) = junit {
+            let envelope = self.envelope();
+            envelope.add_to_junit(&mut junit, self.verdict, self.junit_cases(dir.as_deref()));
+            junit.write(envelope.workload, self.verdict)?;
         }
         match is_json {
             true => print_stdout(&self.to_json(dir.as_deref(), json!({})))?,

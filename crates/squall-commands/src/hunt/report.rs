@@ -198,7 +198,7 @@ impl HuntOutcome {
         took: Option<Duration>,
     ) -> Result<u8, Failure> {
         let verdict = self.verdict();
-        if let Some(junit) = junit {
+        if let Some(mut junit) = junit {
             let finding = self.finding.as_ref();
             let result = CaseResult {
                 test: None,
@@ -207,7 +207,11 @@ impl HuntOutcome {
                 plan: finding.map(|finding| finding.dir.clone()),
                 took,
             };
-            self.scope.envelope().write_junit(junit, verdict, vec![result])?;
+            self.scope.envelope().add_to_junit(&mut junit, verdict, vec![result]);
+            for SavedFinding { dir, plan, checked, .. } in self.findings() {
+                junit.add_driver_tests(plan, checked, dir, took);
+            }
+            junit.write(&self.scope.workload, verdict)?;
         }
         if is_json {
             print_stdout(&self.to_json(verdict))?;

@@ -21,7 +21,7 @@ use crate::hunt::request::HuntRequest;
 use crate::obstacle::Obstacle;
 use crate::replay::ChangedInputs;
 use crate::runs::Location;
-use crate::test::{JunitReport, SettingsParser};
+use crate::test::{DriverTest, JunitReport, SettingsParser};
 
 fn unsupported_error() -> Failure {
     Failure::environment("this needs processes or real time, so it requires an installed squall")
@@ -134,6 +134,10 @@ pub(crate) const fn warn_about_variables(_: &Plan) -> Result<(), Failure> {
 
 pub(crate) const fn describe_servers(_: &Plan) -> Option<String> {
     None
+}
+
+pub(crate) const fn failed_driver_tests(_: &CheckedRun, _: &Path) -> Vec<DriverTest> {
+    Vec::new()
 }
 
 pub(crate) const fn keeps_ports(_: &Plan) -> bool {

@@ -29,6 +29,7 @@ pub(crate) use crate::serve::demos::serve_demos;
 pub(crate) use crate::servers::Cluster;
 pub(crate) use crate::servers::backend::convert_to_real_time;
 pub(crate) use crate::servers::exec::run as exec_in_servers;
+pub(crate) use crate::servers::failed_tests::failed_driver_tests;
 pub(crate) use crate::servers::hunt::{hunt_servers, hunt_simulated_servers};
 pub(crate) use crate::servers::replay_inputs::{find_changed_inputs, warn_about_variables};
 use crate::servers::simulation::{self, ReopenedServers};

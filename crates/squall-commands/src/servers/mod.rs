@@ -2,6 +2,7 @@
 
 pub(crate) mod backend;
 pub(crate) mod exec;
+pub(crate) mod failed_tests;
 pub(crate) mod hunt;
 mod hunted_faults;
 pub(crate) mod replay_inputs;

@@ -1,18 +1,22 @@
 //! Implements `--junit FILE`, which writes test results as JUnit XML for CI servers. Each run or
-//! seed is a test case. A hunt is one, followed by one for each test that failed in it.
+//! seed is a test case. A hunt is one too. Each of the user's tests that failed has a further case.
 
 use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use quick_xml::Writer;
 use quick_xml::events::BytesText;
 use squall_history::strip_colors;
-use squall_workbench::RunVerdict;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{escape_for_display, shell_quote};
+use squall_workbench::{CheckedRun, RunVerdict};
+use squall_world::Plan;
 
 use crate::cli::TestArgs;
-use squall_terminal::exit::Failure;
-use squall_terminal::out::escape_for_display;
+use crate::platform::failed_driver_tests;
+use crate::story;
 
 /// The result of one run, as a JUnit test case.
 #[derive(Clone, Debug)]
@@ -26,6 +30,14 @@ pub(crate) struct TestCase {
     /// The report of the failure, with the command that reproduces it.
     pub(crate) details: String,
     pub(crate) seconds: Option<f64>,
+}
+
+/// A test that failed in a driver of a cluster file.
+pub(crate) struct DriverTest {
+    pub(crate) name: String,
+    pub(crate) driver: String,
+    /// The lines of the driver's output about this test.
+    pub(crate) excerpt: String,
 }
 
 /// The output file and the test cases collected for it.
@@ -77,6 +89,37 @@ impl JunitReport {
         self.cases.push(case);
     }
 
+    /// Adds a case for each test that failed in a driver of the run that is saved in `dir`, unless
+    /// the test already has one.
+    pub(crate) fn add_driver_tests(
+        &mut self,
+        plan: &Plan,
+        checked: &CheckedRun,
+        dir: &Path,
+        took: Option<Duration>,
+    ) {
+        let tests = failed_driver_tests(checked, dir);
+        if tests.is_empty() {
+            return;
+        }
+
+        let replay = format!("squall replay {}", shell_quote(&dir.to_string_lossy()));
+        let story = story::format(plan, checked, Some(dir));
+        for DriverTest { name, driver, excerpt } in tests {
+            if self.cases.iter().any(|case| case.test.as_ref() == Some(&name)) {
+                continue;
+            }
+            self.add(TestCase {
+                seed: plan.seed,
+                test: Some(name),
+                verdict: RunVerdict::Broken,
+                reason: Some(format!("failed in the driver {driver}")),
+                details: format!("{replay}\n\n{excerpt}\n\n{story}"),
+                seconds: took.map(|took| took.as_secs_f64()),
+            });
+        }
+    }
+
     /// Writes the file. `verdict` is the overall verdict of the test.
     pub(crate) fn write(&self, workload: &str, verdict: RunVerdict) -> Result<(), Failure> {
         let failed = |error: io::Error| {
@@ -94,7 +137,10 @@ impl JunitReport {
         match self.stable_name {
             None => format!("seed 0x{:x}", self.cases[index].seed),
             Some(name) if index == 0 => name.to_owned(),
-            Some(name) => format!("{name} {}", index + 1),
+            Some(name) => {
+                let runs = self.cases[..=index].iter().filter(|case| case.test.is_none());
+                format!("{name} {}", runs.count())
+            }
         }
     }
 

@@ -36,7 +36,7 @@ pub use self::deciding_run::DecidingRun;
 pub use self::execution::run_in_virtual_time;
 use self::execution::run_with_programs;
 pub(crate) use self::execution::{DataDirs, build_process_world, run_world};
-pub(crate) use self::junit::{JunitReport, TestCase};
+pub(crate) use self::junit::{DriverTest, JunitReport, TestCase};
 pub(crate) use self::message_log::LogOptions;
 use self::message_log::MessageLogger;
 pub(crate) use self::program::find_program;
@@ -235,6 +235,7 @@ fn run_seed(
             details,
             seconds,
         });
+        junit.add_driver_tests(&plan, &checked, &run_dir.path, Some(wall_time));
     }
     Ok((checked.word, repro_instructions))
 }

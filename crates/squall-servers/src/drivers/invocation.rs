@@ -9,14 +9,13 @@ use squall_machines::{Change, LaunchSpec, Status};
 use squall_world::Finding;
 use squall_world::real::{DRIVER_FAILED, TEST_ERROR};
 
+use super::logs::{log_path, read_last_output, start_marker};
 use super::{Drivers, TestCounts, TestOutput};
 use crate::file::{Driver, Role};
-use crate::logs::{MARKER_PREFIX, read_file_range};
 use crate::sessions::Connector;
 use crate::{MISSING_FEATURE, new_finding, placeholders};
 
-/// The number of bytes that are read from the end of the output, and of lines that are quoted.
-const OUTPUT_BYTES_MAX: u64 = 1 << 20;
+/// The number of lines of the output that a finding quotes.
 const QUOTED_LINES: usize = 10;
 
 /// Returns the variables that keep test runners from carrying results over to the next run.
@@ -33,11 +32,9 @@ pub fn runner_variables(is_simulated: bool) -> Vec<(String, String)> {
 impl Drivers {
     pub(super) async fn invoke(&self, driver: &Driver, lane: u64, round: u64) {
         let Connector { config, machines, .. } = &self.connector;
-        let log = config.logs.join(format!("driver{lane}-{}.log", driver.name));
+        let log = log_path(&config.logs, lane, &driver.name);
         let file = File::options().create(true).append(true).open(&log);
-        file.and_then(|mut file| writeln!(file, "{MARKER_PREFIX}: the command starts")).ok();
-        let length = || log.metadata().map_or(0, |it| it.len());
-        let start = length();
+        file.and_then(|mut file| file.write_all(start_marker().as_bytes())).ok();
         self.running.borrow_mut().push(driver.clone());
         let machine = driver.service.unwrap_or(machines.client_machine());
         // A kill discards the files of the service's previous container.
@@ -57,9 +54,7 @@ impl Drivers {
         if is_killed || self.failure.borrow().is_some() {
             return;
         }
-        let start = start.max(length().saturating_sub(OUTPUT_BYTES_MAX));
-        let output = read_file_range(&log, start, OUTPUT_BYTES_MAX).unwrap_or_default();
-        let output = String::from_utf8_lossy(&output);
+        let output = read_last_output(&log);
         let output = TestOutput::new(&output);
         if result.is_ok() && !output.has_run_nothing() {
             return self.count_success(driver, output.counts().unwrap_or_default());

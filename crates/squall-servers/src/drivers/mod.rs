@@ -3,6 +3,7 @@
 //! A *lane* runs one command at a time, from the start of the load until its end.
 
 mod invocation;
+mod logs;
 mod output;
 
 use std::cell::{Cell, RefCell};
@@ -20,6 +21,7 @@ use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
 
 pub use self::invocation::runner_variables;
+pub use self::logs::last_driver_outputs;
 pub use self::output::{TestCounts, TestOutput};
 use crate::file::{Driver, Role};
 use crate::new_finding;

@@ -49,6 +49,35 @@ fn the_exit_of_a_driver_decides_the_verdict() {
 }
 
 #[test]
+fn junit_has_each_failed_test_of_a_driver_with_its_own_assertion() {
+    const SUITE: &str = "import unittest
+class Suite(unittest.TestCase):
+    def test_apples(self): self.fail('no apples')
+    def test_pears(self): self.fail('no pears')
+    def test_plums(self): pass
+";
+    let shell = shell_with("drivers.api = { run = \"python3 -B -m unittest suite\", count = 2 }");
+    fs::write(shell.path("suite.py"), SUITE).unwrap();
+
+    let flags = "test.toml --clock virtual --time-limit 0.5 --recovery 0 --junit test.xml";
+    run_cluster_test(&shell, flags).assert_code(1);
+    hunt(&shell, "--runs 1 --no-shrink --junit hunt.xml").assert_code(1);
+
+    for file in ["test.xml", "hunt.xml"] {
+        let xml = shell.read(file);
+        let cases = Vec::from_iter(xml.split("<testcase ").skip(1));
+        let [_run, apples, pears] = cases[..] else { panic!("{xml}") };
+        for (case, own, other) in [(apples, "apples", "pears"), (pears, "pears", "apples")] {
+            let (attributes, details) = case.split_once("squall replay ").expect(case);
+            assert!(attributes.contains(&format!("test_{own}")), "{case}");
+            assert!(attributes.contains(" time="), "{case}");
+            assert!(details.contains(&format!("AssertionError: no {own}")), "{case}");
+            assert!(!details.contains(&format!("no {other}")), "{case}");
+        }
+    }
+}
+
+#[test]
 fn a_driver_gets_faults_only_if_it_tolerates_them() {
     let shell = shell_with("drivers.api.run = \"true\"");
     hunt(&shell, "--runs 3").assert_code(0).assert_stdout_contains("faults     none");
