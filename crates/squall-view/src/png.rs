@@ -24,18 +24,17 @@ pub(crate) fn write(sheet: &Canvas) -> Result<Vec<u8>, DrawError> {
     encode(&pixels).map_err(|error| DrawError(error.to_string()))
 }
 
-/// Encodes the pixels as RGB; the background is opaque, so no alpha channel is needed.
+/// Encodes the pixels. They are opaque, so their premultiplied colors need no conversion.
 fn encode(pixels: &Pixmap) -> Result<Vec<u8>, png::EncodingError> {
     let mut bytes = Vec::new();
     let mut encoder = png::Encoder::new(&mut bytes, pixels.width(), pixels.height());
-    encoder.set_color(png::ColorType::Rgb);
+    encoder.set_color(png::ColorType::Rgba);
     encoder.set_compression(png::Compression::Fast);
-    let mut colours = vec![0; pixels.data().len() / 4 * 3];
-    for (colour, pixel) in colours.chunks_exact_mut(3).zip(pixels.data().chunks_exact(4)) {
-        colour.copy_from_slice(&pixel[..3]);
-    }
+    // By default, the encoder tries every filter on each row, which takes longer than the drawing.
+    encoder.set_filter(png::Filter::Paeth);
+
     let mut writer = encoder.write_header()?;
-    writer.write_image_data(&colours)?;
+    writer.write_image_data(pixels.data())?;
     writer.finish()?;
     Ok(bytes)
 }
