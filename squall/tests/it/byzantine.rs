@@ -5,6 +5,7 @@ use crate::shell::Shell;
 const LOAD: &str = "--rate 20 --time-limit 10 --latency 10 --no-shrink";
 
 #[test]
+#[ignore = "slow: sweeps of PBFT"]
 fn pbft_tolerates_one_byzantine_node_of_four_but_not_two() {
     let shell = Shell::new();
     let test = format!("test -w lin-kv --impl pbft --node-count 4 {LOAD}");

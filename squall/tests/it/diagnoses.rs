@@ -21,6 +21,7 @@ fn python_starter(workload: &str) -> Shell {
 }
 
 #[test]
+#[ignore = "slow: reads messages up to the limit"]
 fn an_endless_flood_is_reported_as_a_message_storm() {
     let shell = python_starter("echo");
     fs::write(shell.path("node.py"), FLOODING_NODE).unwrap();

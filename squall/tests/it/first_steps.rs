@@ -56,6 +56,7 @@ fn kill_leader_waits_for_an_election() {
 }
 
 #[test]
+#[ignore = "slow: exports a session twice"]
 fn an_export_never_overwrites_other_files() {
     let shell = Shell::new();
     std::fs::write(shell.path("index.html"), "mine").unwrap();

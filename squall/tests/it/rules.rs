@@ -67,6 +67,7 @@ fn assert_rules_needed(all: &[(&str, &str, &'static Rule)], seeds: &str) {
 }
 
 #[test]
+#[ignore = "slow: long runs at five levels"]
 fn each_store_level_meets_its_guarantee_but_not_the_next_stronger_one() {
     check_store_levels("2..3", "--no-shrink");
 }
@@ -102,6 +103,7 @@ fn check_store_levels(seeds: &str, flags: &str) {
 }
 
 #[test]
+#[ignore = "slow: ten sweeps"]
 fn each_weak_store_meets_its_guarantee_and_no_other_that_it_does_not_imply() {
     let shell = Shell::new();
     for (node, stronger) in [

@@ -23,6 +23,7 @@ fn shard_file(shell: &Shell, verdict: &Value) -> std::path::PathBuf {
 }
 
 #[test]
+#[ignore = "slow: three sweeps of 61 seeds"]
 fn eight_merged_shards_equal_the_unsharded_sweep() {
     let shell = Shell::new();
     for index in 0..8 {

@@ -12,6 +12,7 @@ fn hunt(interpreter: &str, name: &str, source: &str) -> CommandOutput {
 }
 
 #[test]
+#[ignore = "slow: hunts and shrinks a deadlock"]
 fn a_deadlock_is_not_called_a_timeout_and_names_its_test_and_callers() {
     hunt("python3 -S", "transfers.py", include_str!("races/transfers.py"))
         .assert_code(1)

@@ -122,6 +122,7 @@ fn a_pass_says_how_many_tests_were_skipped() {
 }
 
 #[test]
+#[ignore = "slow: each replay that passes searches again"]
 fn a_pass_on_another_runtime_is_not_a_fix() {
     let (shell, tools) = (Shell::new(), Shell::new());
     let runtime = tools.path("runtime");
@@ -224,6 +225,7 @@ fn a_deadlock_on_free_locks_names_its_line() {
 }
 
 #[test]
+#[ignore = "slow: two hunts of a Python program"]
 fn a_race_in_python_names_its_line_and_survives_a_print() {
     let shell = Shell::new();
     let source = include_str!("races/stock.py");

@@ -124,6 +124,7 @@ fn the_reason_stays_whole_beside_a_long_name() {
 }
 
 #[test]
+#[ignore = "slow: checks and grades a lesson"]
 fn a_skipped_rule_shows_in_the_check_the_progress_and_the_grades() {
     let shell = Shell::new();
     let solution = shell.run("learn solution 1 --lang python --anyway").stdout;

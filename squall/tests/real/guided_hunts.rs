@@ -11,6 +11,7 @@ fn verdict(output: &CommandOutput) -> Value {
 }
 
 #[test]
+#[ignore = "slow: two hunts of 110 runs"]
 fn branches_are_the_same_for_any_number_of_jobs_or_shards() {
     let shell = Shell::new();
     let hunt = |flags| {

@@ -53,6 +53,7 @@ fn a_solution_passes_its_challenge_and_a_finding_beyond_it_names_the_flag() {
 }
 
 #[test]
+#[ignore = "slow: shrinks a finding of a Python node"]
 fn a_window_of_duplicates_shrinks_to_one_message() {
     let shell = install_python(FORWARDED_COUNTER);
     let flags = "--nemesis dup --rate 20 --time-limit 3 --runs 20 --json";

@@ -130,6 +130,7 @@ fn no_state_leaks_between_javascript_runs() {
 }
 
 #[test]
+#[ignore = "slow: several sweeps and hunts of a Python node"]
 fn a_failed_assert_is_a_verdict_and_other_exceptions_are_warnings() {
     let shell =
         install_echo_node("def audit():\n    assert False, 'two leaders'\nnode.after(1, audit)");

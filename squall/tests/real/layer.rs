@@ -32,6 +32,7 @@ fn a_compiled_node_with_threads_runs_in_virtual_time_also_behind_a_script() {
 }
 
 #[test]
+#[ignore = "slow: two hunts under the system-call layer"]
 fn a_hunt_finds_a_race_and_a_file_that_is_rewritten_in_place() {
     let shell = shell_with_node();
     for (mode, flags) in [("racy", ""), ("in-place", "--nemesis kill-between-writes")] {

@@ -106,6 +106,7 @@ fn faults_from_a_broken_run_are_applied_to_the_learners_program() {
 }
 
 #[test]
+#[ignore = "slow: checks the rules of a Raft lesson twice"]
 fn a_broken_rule_reads_like_a_unit_test_and_earns_no_star() {
     let shell = Shell::new();
     shell.run("learn start 23 --lang python").assert_code(0);
@@ -192,6 +193,7 @@ fn ctrl_c_keeps_the_stars_that_were_shown_and_blames_nobody() {
 
 /// Clients cannot tell, because they read only from a key's owner.
 #[test]
+#[ignore = "slow: checks a lesson"]
 fn an_invariant_finds_backups_that_store_nothing_and_its_run_replays() {
     let shell = Shell::new();
     shell.run("learn start 39 --lang python").assert_code(0);

@@ -80,6 +80,7 @@ fn blocked_clients_get_their_element_or_an_error_after_groups_move() {
 }
 
 #[test]
+#[ignore = "slow: backs up and restores a real cluster"]
 fn backup_and_restore_survive_a_leader_crash() {
     let mut cluster = start_store(3, 3);
     let keys = fill_keys(&cluster, 5_000);

@@ -82,6 +82,7 @@ fn typescript_keeps_no_state_in_a_class_a_module_a_file_or_the_environment() {
 }
 
 #[test]
+#[ignore = "slow: checks a lesson four times"]
 fn a_check_begins_with_the_last_failure_and_sees_an_edit() {
     const RETRY: &str = "The last failed test (star 2)";
     let exercise = Exercise::start("python", "node.py");

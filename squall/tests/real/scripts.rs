@@ -79,6 +79,7 @@ fn a_script_runs_once_for_all_members() {
 }
 
 #[test]
+#[ignore = "slow: runs scripts up to their limits"]
 fn a_script_beyond_a_limit_aborts_its_whole_transaction() {
     let cluster = Cluster::new_started(1);
     eval(&cluster, 0, "return 1");

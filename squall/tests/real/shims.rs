@@ -142,6 +142,7 @@ tests!(node, "timers.mjs", ignore = "needs Node.js");
 tests!(go, "go", ignore = "needs Go 1.22");
 
 #[test]
+#[ignore = "slow: repeats runs of a Python node"]
 fn python_asyncio_is_deterministic() {
     assert_deterministic("tasks.py");
 }

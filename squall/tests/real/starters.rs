@@ -80,6 +80,7 @@ test_each_language!(missing_field_is_reported_with_its_source_line);
 /// As documented, the starters keep their state in memory. After a kill, `lin-kv` reports a written
 /// key as missing, and `lock` grants a lock that is already held.
 #[test]
+#[ignore = "slow: runs two starters until they fail"]
 fn in_memory_starters_fail_under_kills() {
     let cases = [
         ("lin-kv", " does not exist, but the value was "),

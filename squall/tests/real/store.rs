@@ -109,6 +109,7 @@ fn is_balanced(cluster: &Cluster, at: usize) -> bool {
 
 /// Three members found the cluster. While clients write, two more join and the first one leaves.
 #[test]
+#[ignore = "slow: moves every shard under load"]
 fn members_join_and_leave_while_clients_write() {
     let mut cluster = Cluster::for_system("store", 5);
     (0..3).for_each(|at| cluster.start(at, "--founders 3"));

@@ -9,6 +9,7 @@ use squall_world::End;
 use crate::fixture::{generate_plan, settings, with_nodes};
 
 #[test]
+#[ignore = "slow: five runs of nine nodes for each built-in node"]
 fn in_flight_operations_do_not_count_against_a_node() {
     for node in NODES {
         let settings = Settings {

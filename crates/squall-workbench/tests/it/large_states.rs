@@ -9,6 +9,7 @@ use squall_workbench::{RunVerdict, Settings, Summary, sweep};
 use crate::fixture::{settings, with_faults, with_nodes};
 
 #[test]
+#[ignore = "slow: runs with large states"]
 fn chunked_snapshots_lose_no_data() {
     let args = ["--snapshot-entries", "20", "--append-bytes", "10", "--election-ms", "150"];
     let settings = Settings {

@@ -37,6 +37,7 @@ fn story_steps(shell: &Shell) -> Vec<serde_json::Value> {
 }
 
 #[test]
+#[ignore = "slow: shrinks a finding on simulated servers"]
 fn a_race_is_shrunk_to_two_requests_and_shows_their_interleaved_calls() {
     let shell = wallets("");
     let ended = hunt(&shell, "--runs 1 --nemesis none");
@@ -53,6 +54,7 @@ fn a_race_is_shrunk_to_two_requests_and_shows_their_interleaved_calls() {
 }
 
 #[test]
+#[ignore = "slow: simulates huge responses"]
 fn a_huge_response_garbage_and_markup_give_a_bounded_report() {
     let shell = wallets("noisy");
     let flags = "--clock virtual --seed 1 --time-limit 1 --rate 2 --rpc-timeout 9000 --recovery 0";

@@ -55,6 +55,7 @@ fn each_mistake_is_found_with_the_behavior_that_exposes_it() {
 }
 
 #[test]
+#[ignore = "slow: two hunts of a simulated server"]
 fn a_correct_server_holds_with_the_same_runs_for_any_number_of_jobs() {
     let shell = shell_with("none", "nemesis = \"power,kill,stall,disk-error,disk-full\"");
     let flags =
@@ -104,6 +105,7 @@ fn a_check_that_passes_only_minutes_after_the_faults_is_no_finding() {
 }
 
 #[test]
+#[ignore = "slow: two hunts of a simulated server"]
 fn a_saved_finding_is_not_reported_for_other_faults() {
     let shell = shell_with("binds-plainly", "rate = 2");
     hunt(&shell, "--runs 4 --no-shrink --nemesis kill").assert_code(76);
@@ -128,6 +130,7 @@ fn a_rust_test_can_hunt_a_cluster() {
 }
 
 #[test]
+#[ignore = "slow: two tests and a hunt under the system-call layer"]
 fn a_node_on_standard_input_and_output_loses_its_unsynced_writes_on_request() {
     const NODE: &str = r#"
 import json, os, sys

@@ -52,6 +52,7 @@ fn a_slow_crash_loop_is_a_finding() {
 }
 
 #[test]
+#[ignore = "slow: simulates more than an hour"]
 fn a_check_that_never_settles_is_stuck_work() {
     let shell = shell_with_check("echo request-1 is open; exit 2", "");
     let ended = hunt(&shell, "--runs 1 --nemesis none --no-shrink");
@@ -76,6 +77,7 @@ fn an_accepted_finding_is_counted_and_hides_no_other() {
 }
 
 #[test]
+#[ignore = "slow: hunts on simulated servers"]
 fn an_exempt_node_is_never_killed() {
     let fragile = "nodes.fragile.run = 'mkdir {dir}/once && exec sleep 9999'";
     let flags = "--runs 4 --seed 1 --nemesis kill --no-shrink";

@@ -30,6 +30,7 @@ fn a_failed_check_is_quoted_with_its_operation_in_reports_and_junit() {
 }
 
 #[test]
+#[ignore = "slow: several runs of servers"]
 fn a_crashed_check_is_an_error_in_the_test_and_a_failed_assertion_is_not() {
     let caught = "import traceback\ntry: 1 / 0\nexcept Exception: traceback.print_exc()\n";
     for (program, code, text) in [

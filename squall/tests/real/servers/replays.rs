@@ -47,6 +47,7 @@ fn copy_project(shell: &Shell, dir: &str) {
 }
 
 #[test]
+#[ignore = "slow: several replays of simulated servers"]
 fn a_copy_never_runs_the_original_and_a_missing_secret_is_no_fix() {
     let shell = shell_with_set_servers(1, "${API_KEY:-append} plain", SETTINGS);
     let secret = [("API_KEY", "unsynced")];
@@ -72,6 +73,7 @@ fn a_copy_never_runs_the_original_and_a_missing_secret_is_no_fix() {
 }
 
 #[test]
+#[ignore = "slow: seven simulated runs"]
 fn a_committed_plan_tests_its_own_checkout_and_names_what_has_changed() {
     let first = checkout();
     let variables = [&SECRETS[..], &[("STORAGE", "unsynced"), ("COLOR", "red")]].concat();

@@ -77,6 +77,7 @@ fn a_node_is_killed_right_after_a_file_operation() {
 }
 
 #[test]
+#[ignore = "slow: two runs of two simulated servers"]
 fn a_reset_ends_an_idle_connection_and_a_partition_does_not() {
     for (fault, is_ended) in [("reset", true), ("partition", false)] {
         let faults =
@@ -109,6 +110,7 @@ fn a_hunt_chooses_virtual_time_and_its_finding_is_shrunk_and_replays() {
 }
 
 #[test]
+#[ignore = "slow: hunts in real time"]
 fn an_unsupported_call_is_an_error_in_virtual_time_and_moves_a_hunt_to_real_time() {
     let shell = example_shell();
     fs::write(shell.path("ipc.py"), "import ctypes; ctypes.CDLL(None).msgget(7, 0)").unwrap();

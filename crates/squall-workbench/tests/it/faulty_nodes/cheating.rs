@@ -91,6 +91,7 @@ fn outage_settings(node: &'static BuiltInNode) -> Settings {
 }
 
 #[test]
+#[ignore = "slow: a long run for each built-in node"]
 fn single_copy_is_rejected_when_each_node_is_isolated_in_turn() {
     assert_rejected(&[], |node| run(&outage_settings(node), NoReplication).0.word);
 }

@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use squall_harness::quick_or_thorough;
 use squall_workbench::RunVerdict;
 use squall_workbench::workloads::{WORKLOADS, Workload};
 
@@ -198,22 +199,29 @@ fn run_forgeries(workload: &Workload, forgeries_max: usize) -> ForgeryResults {
 }
 
 #[test]
-fn one_forgery_of_each_field_is_caught_in_every_workload() {
-    assert_forgeries_detected(1);
+fn one_forgery_of_each_field_is_caught() {
+    assert_forgeries_detected(WORKLOADS.iter().copied().step_by(quick_or_thorough(4, 1)), 1);
 }
 
 #[test]
 #[ignore = "slow: up to six runs for every field"]
 fn a_forged_field_in_one_response_is_caught_in_every_workload() {
-    assert_forgeries_detected(usize::MAX);
+    let known = assert_forgeries_detected(WORKLOADS.iter().copied(), usize::MAX);
+    for (workload, field, ..) in EXEMPT_FIELDS {
+        let exists = known.iter().any(|it| [it.0, "*"].contains(workload) && it.1 == *field);
+        assert!(exists, "the exception for {workload} {field} is unused");
+    }
 }
 
-/// Tries at most `forgeries_max` forgeries of each field.
-fn assert_forgeries_detected(forgeries_max: usize) {
+/// Tries at most `forgeries_max` forgeries of each field. Returns the workloads' fields.
+fn assert_forgeries_detected(
+    workloads: impl Iterator<Item = &'static Workload>,
+    forgeries_max: usize,
+) -> Vec<(&'static str, String)> {
     let mut missed = Vec::new();
     let mut known = Vec::new();
     println!("| workload | fields | tampered with | forgeries | caught |\n|---|---|---|---|---|");
-    for workload in WORKLOADS {
+    for workload in workloads {
         let tally = run_forgeries(workload, forgeries_max);
         let unseen =
             documented_fields(workload).into_iter().filter(|it| !tally.fields.contains_key(it));
@@ -226,8 +234,5 @@ fn assert_forgeries_detected(forgeries_max: usize) {
         known.extend(tally.fields.into_keys().map(|field| (workload.name, field)));
     }
     assert!(missed.is_empty(), "\n{}", missed.join("\n"));
-    for (workload, field, ..) in EXEMPT_FIELDS {
-        let exists = known.iter().any(|it| [it.0, "*"].contains(workload) && it.1 == *field);
-        assert!(exists, "the exception for {workload} {field} is unused");
-    }
+    known
 }

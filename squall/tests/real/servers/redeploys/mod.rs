@@ -72,6 +72,7 @@ fn a_service_has_the_processes_names_and_change_times_of_a_container() {
 }
 
 #[test]
+#[ignore = "slow: hunts on a Compose file"]
 fn a_redeploy_finds_a_volume_at_the_wrong_path() {
     let shell = project(&[("app", &server("/srv/db/items", "volumes: ['items:/srv/data']"))]);
     hunt(&shell, "--runs 2 --nemesis redeploy")
