@@ -43,10 +43,16 @@ fn main() -> io::Result<()> {
 }
 
 fn build(out: &Path, target: &str) -> io::Result<()> {
+    // The loader handles every system call, so even a development build optimizes it. These options
+    // halve the time that this takes.
+    let optimization: &[&str] = match env::var("PROFILE").as_deref() {
+        Ok("debug") => &["-Copt-level=s", "-Ccodegen-units=1"],
+        _ => &["-Copt-level=2"],
+    };
     let rustc = || {
         let mut command = Command::new(env::var_os("RUSTC").unwrap_or_else(|| "rustc".into()));
         command.args(["--edition=2024", "--cap-lints=allow", "--target", target]);
-        command.args(["-Copt-level=2", "-Cpanic=abort", "-Crelocation-model=static"]);
+        command.args(optimization).args(["-Cpanic=abort", "-Crelocation-model=static"]);
         command
     };
     let kernel = out.join("libsquall_kernel.rlib");
