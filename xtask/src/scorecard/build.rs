@@ -10,7 +10,7 @@ pub(super) const TOPIC: Topic = Topic {
     name: "build",
     title: "Installation",
     method: "`cargo install --locked --git` compiles the last commit from scratch, with the crates \
-             already downloaded. The installed binary must then find a bug in a hunt.",
+             already downloaded. The installed binary must then find a bug in a Python node.",
     rows: &[row("time to install from source", Target::less_than(4.0, "min"), install_time)],
 };
 
@@ -22,11 +22,8 @@ fn install_time(_: Effort) -> Result<Figure, Error> {
     let install = install.args(["--git", &format!("file://{}", root().display())]);
     let wall =
         install.current_dir(dir).env("CARGO_TARGET_DIR", dir.join("target")).run_checked()?.wall;
-    let hunt = "hunt lin-kv --impl abd -- --no-write-back";
-    let output =
-        Program::new(dir.join("bin/squall")).args(hunt.split(' ')).current_dir(dir).run()?;
-    if output.code != Some(1) {
-        return Err(Error::Answer(format!("`squall {hunt}` found no bug: {}", output.stderr)));
-    }
+
+    let squall = dir.join("bin/squall");
+    Program::new(root().join(".ci/first-bug.sh")).args([squall]).current_dir(dir).run_checked()?;
     Ok(absolute(wall.as_secs_f64() / 60.0))
 }
