@@ -80,7 +80,10 @@ fn a_run_from_a_snapshot_equals_the_same_run_from_the_start() {
     let line = format!("hunt --cluster test.toml --runs {runs} --nemesis power,pause");
     let output = shell.command(&line).env("SQUALL_VERIFY_SNAPSHOTS", "1").output().unwrap();
     let ended = CommandOutput::from_output(&line, output);
-    let lines: Vec<_> = ended.assert_code(0).stderr.lines().collect();
+
+    // On a busy machine, the hunt also reports its progress, as in "squall: 15 s: first run".
+    let is_progress = |line: &str| line.starts_with("squall: ") && line.contains(" s: ");
+    let lines: Vec<_> = ended.assert_code(0).stderr.lines().filter(|it| !is_progress(it)).collect();
     assert!(lines.len() > runs && lines.iter().all(|it| it.contains("is the same")), "{lines:?}");
     assert!(!shell.path("control.sock").exists());
 }
