@@ -14,5 +14,7 @@ status=0
 [[ $status == 1 ]] || { cat report && exit 1; }
 grep -F "node.py:$line  values.add(" report || { cat report && exit 1; }
 
-"$squall" replay >report || true
-grep 'identical run' report || { cat report && exit 1; }
+status=0
+"$squall" replay >report || status=$?
+[[ $status == 1 ]] || { cat report && exit 1; }
+grep '✓ identical run' report || { cat report && exit 1; }
