@@ -4,6 +4,7 @@
 mod containers;
 mod project;
 mod stars;
+mod types;
 
 use std::collections::VecDeque;
 use std::fs;
@@ -63,6 +64,7 @@ pub fn run(options: &Options) -> Result<bool, Error> {
     let libraries = Libraries::new();
     let sessions = load_sessions(&options.sessions)?;
     let mut checks = VecDeque::new();
+    let mut projects = Vec::new();
     for session in &sessions {
         if !options.containers {
             let run = Box::new(|| transcripts::check_transcript(&place, session, false));
@@ -81,11 +83,13 @@ pub fn run(options: &Options) -> Result<bool, Error> {
             } else if options.containers {
                 checks.extend(containers::deployment_check(project));
             } else {
-                checks.push_back(project.new_check("types", Project::check_types));
+                projects.push(project);
                 checks.extend(stars::star_checks(project, options)?);
             }
         }
     }
+    checks.extend(types::type_checks(&projects));
+
     let only = &options.only;
     checks.retain(|check| only.is_empty() || only.iter().any(|text| check.name.contains(text)));
     if checks.is_empty() {

@@ -89,7 +89,8 @@ impl<'a> Project<'a> {
         Check { name, run: Box::new(run) }
     }
 
-    fn create_starter(self, directory: &str) -> Result<(PathBuf, PathBuf), Error> {
+    /// Returns a new directory with this name, and the project's directory inside it.
+    pub(super) fn create_starter(self, directory: &str) -> Result<(PathBuf, PathBuf), Error> {
         let (home, name) = (self.sandbox.create_dir(directory)?, &self.session.name);
         let start = ["learn", "start", name, "--lang", self.language, "--dir", "project"];
         let (ran, dir) = (self.sandbox.run_squall(&start, &home)?, home.join("project"));
@@ -104,30 +105,5 @@ impl<'a> Project<'a> {
     pub(super) fn apply_solution(self, dir: &Path) -> Result<(), Error> {
         let solution = self.session.dir.join("solution").join(self.language).join(".");
         Program::new("cp").args([Path::new("-R"), &solution, dir]).run_checked().map(drop)
-    }
-
-    /// Type-checks the starter and the solution. Python needs mypy.
-    pub(super) fn check_types(self, dir: &Path) -> Result<CheckFailure, Error> {
-        let cache = self.sandbox.scratch.path().join("mypy");
-        let command = match self.language {
-            "python" => format!(
-                "python3 -m mypy --python-executable .venv/bin/python --disallow-untyped-defs \
-                 --cache-dir '{}' *.py",
-                cache.display()
-            ),
-            "go" => "go vet ./...".to_owned(),
-            _ => "npm run --silent types".to_owned(),
-        };
-        // mypy's cache cannot be shared by concurrent runs.
-        static MYPY_LOCK: Mutex<()> = Mutex::new(());
-        let _turn = MYPY_LOCK.lock().unwrap_or_else(PoisonError::into_inner);
-        for part in ["starter", "solution"] {
-            let ran = Program::new("sh").args(["-c", &command]).current_dir(dir).run()?;
-            if ran.code != Some(0) {
-                return Ok(Some(format!("{part}: {}{}", ran.stdout, ran.stderr)));
-            }
-            self.apply_solution(dir)?;
-        }
-        Ok(None)
     }
 }
