@@ -3,13 +3,17 @@
 
 # Every test that the README's command leaves out, except those of the next step.
 step_ignored_tests() {
+  local module sweeps=(rules:: faulty_nodes:: determinism::)
   local skipped=(--skip shims::go --skip stars::go --skip servers::)
-  if [[ $1 == others ]]; then
-    has_directory HISTORIES_DIR || skipped+=(--skip real_histories)
-    THOROUGH=1 ignored_tests "${skipped[@]}"
-  elif has_namespaces; then
-    ignored_tests servers::
-  fi
+  case $1 in
+    servers) ! has_namespaces || ignored_tests servers:: ;;
+    sweeps) THOROUGH=1 ignored_tests "${skipped[@]}" "${sweeps[@]}" ;;
+    others)
+      for module in "${sweeps[@]}"; do skipped+=(--skip "$module"); done
+      has_directory HISTORIES_DIR || skipped+=(--skip real_histories)
+      THOROUGH=1 ignored_tests "${skipped[@]}"
+      ;;
+  esac
 }
 
 # The overlay must fit every supported version of Go.

@@ -23,9 +23,7 @@ step_page_sample() {
   cd tests/browser
   SQUALL_BIN=$squall npm run test:sample | tee "$scratch/page.log" | grep -v 'does not match'
   # A pattern that matches no test would otherwise pass.
-  grep -q ' pass 8$' "$scratch/page.log"
-  SQUALL_BIN=$squall npm run test:workspace
-  SQUALL_BIN=$squall npm run test:versions
+  grep -q ' pass 13$' "$scratch/page.log"
 }
 
 step_client_sample() {
