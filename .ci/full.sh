@@ -180,9 +180,9 @@ step_site() {
       ;;
     manual | offline | page) node --test "$1.test.js" ;;
     sample)
-      node --test --test-reporter=spec --test-name-pattern='^solution: .* 01-' course.test.js |
+      node --test --test-reporter=spec --test-name-pattern='^solution: .* (01|14)-' course.test.js |
         tee "$scratch/site.log"
-      grep -q ' pass 2$' "$scratch/site.log"
+      grep -q ' pass 4$' "$scratch/site.log"
       ;;
     mistakes) node --test --test-skip-pattern='^solution' course.test.js ;;
     learner | webkit | figures | versions | debugger)
@@ -198,7 +198,7 @@ step_site() {
   esac
 }
 
-# Solves one lesson in both languages. The site is published only if this passes.
+# Solves the first lesson and the durable store in both languages, before the site is published.
 step_site_sample() {
   step_site sample
 }

@@ -27,7 +27,7 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - uses: Swatinem/rust-cache@v2
       - run: cargo xtask site --out target/public
-      - name: Solve a lesson in the site
+      - name: Solve two lessons in the site
         run: .ci/run site-sample
       - uses: actions/upload-pages-artifact@v4
         with:

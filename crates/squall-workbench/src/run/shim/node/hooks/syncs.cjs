@@ -1,7 +1,6 @@
 // Logs how much of each file is durable. `sync_log.rs` describes the records.
 "use strict";
 
-const childProcess = require("node:child_process");
 const fs = require("node:fs");
 
 const { hook } = require("./hook.cjs");
@@ -101,6 +100,14 @@ function hookPromises() {
 
 /** Another program may sync a file that this one has written. */
 function hookPrograms() {
+  let childProcess;
+  try {
+    childProcess = require("node:child_process");
+  } catch {
+    // In the browser, a program cannot start another one.
+    return;
+  }
+
   for (const name of ["execFile", "execFileSync", "execSync", "spawn", "spawnSync"]) {
     hook(childProcess, name, (real, ...args) => {
       if (hasFiles) writeSync(log, "untracked-all 0 0\n");
