@@ -48,7 +48,8 @@ class Loader {
     /** @param {string} text @param {string} file @param {unknown} format */
     Module.prototype._compile = function (text, file, format) {
       const code = loader.#transform(file, text, String(format), file);
-      return compile.call(this, code ?? text, file, code ? withoutTypes(format) : format);
+      // The format is kept, so that Node.js names the file in stack traces as its version does.
+      return compile.call(this, code ?? text, file, format);
     };
   }
 
@@ -152,11 +153,6 @@ function findMainFile() {
     // The program is given with --eval, or Node.js is about to report that it is missing.
     return undefined;
   }
-}
-
-/** @param {unknown} format */
-function withoutTypes(format) {
-  return typeof format === "string" ? format.replace(/-?typescript$/, "") || undefined : format;
 }
 
 /** @param {string | Uint8Array} source */
