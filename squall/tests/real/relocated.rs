@@ -32,3 +32,23 @@ fn copied_plan_runs_the_adjacent_program_unless_overridden() {
     run(&shell, "replay second/bug.json").assert_code(0);
     run(&shell, "replay first/bug.json --bin second/node.py").assert_code(0);
 }
+
+#[cfg(target_os = "linux")]
+#[test]
+fn a_command_runs_in_a_copy_of_its_project_but_not_in_a_copy_of_the_store() {
+    let shell = Shell::new();
+    fs::create_dir(shell.path("first")).unwrap();
+    fs::write(shell.path("first/check.sh"), "exit 1").unwrap();
+    let mut test = shell.command("test --command");
+    let tested = test.arg("sh check.sh").current_dir(shell.path("first")).output().unwrap();
+    assert_eq!(tested.status.code(), Some(1));
+
+    let copy = "cp -R first second && mkdir report && cp -R first/store report";
+    assert!(run_shell_command(copy, &shell.path("")));
+    fs::write(shell.path("second/check.sh"), "exit 0").unwrap();
+    for (copy, directory, code) in [("second", "second", 0), ("report", "first", 1)] {
+        let output = run(&shell, &format!("replay {copy}/store/latest"));
+        let notice = format!("running the command in {}", shell.path(directory).display());
+        assert!(output.assert_code(code).stderr.contains(&notice), "{output:#?}");
+    }
+}

@@ -12,7 +12,7 @@ use squall_terminal::exit::Failure;
 use super::inputs::Inputs;
 use super::python::PythonHooks;
 use crate::cli::TestArgs;
-use crate::replay::repository_root;
+use crate::replay::{find_copied_directory, repository_root};
 use crate::servers::simulation::{Project, RecordedEnvironment};
 use crate::start_time::StartTime;
 use crate::test::parse_seconds_as_ms;
@@ -89,7 +89,8 @@ impl CommandPlan {
         let file = file.canonicalize()?;
         let here = std::env::current_dir()?;
         let within = |path| Some(repository_root(path)?.join(plan.in_checkout.as_ref()?));
-        let candidates = [within(&file), Some(plan.directory.clone()), within(&here)];
+        let copy = file.parent().and_then(|run| find_copied_directory(&plan.directory, run));
+        let candidates = [copy, within(&file), Some(plan.directory.clone()), within(&here)];
         let found = candidates.into_iter().flatten().find(|dir| dir.is_dir());
         plan.directory = found.unwrap_or(here).canonicalize()?;
         Ok(Some(plan))

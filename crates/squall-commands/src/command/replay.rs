@@ -4,6 +4,7 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use squall_terminal::exit::Failure;
+use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_terminal::stop;
 use squall_workbench::RunVerdict;
 use squall_workbench::command_hunt::{CommandHunt, Executor, TestRun};
@@ -29,6 +30,10 @@ pub(crate) fn replay(saved: &CommandPlan, args: &ReplayArgs) -> Result<u8, Failu
     }
     let store = Path::new(&args.store);
     stop::install_handler();
+    if !std::env::current_dir()?.starts_with(&saved.directory) {
+        let directory = saved.directory.to_string_lossy();
+        print_stderr(&format!("squall: running the command in {}", escape_for_display(&directory)));
+    }
 
     let mut saved = saved.clone();
     if let Some(text) = &args.start_time {

@@ -108,6 +108,16 @@ fn find_in_copied_project(old: &Path, home: &Path) -> Option<PathBuf> {
     })
 }
 
+/// Finds the counterpart of the directory `old` if the run in `home` was copied along with it.
+pub(crate) fn find_copied_directory(old: &Path, home: &Path) -> Option<PathBuf> {
+    let new = find_in_copied_project(old, home)?.canonicalize().ok()?;
+
+    // A store may also have been copied by itself.
+    let mut copies = old.read_dir().ok()?.flatten().map(|entry| new.join(entry.file_name()));
+    let has_project = copies.any(|copy| copy.exists() && !home.starts_with(copy));
+    (has_project && new != old).then_some(new)
+}
+
 /// Returns whether a program and the plan in `file` are in different Git checkouts.
 pub(super) fn is_in_other_checkout(program: &str, file: &Path) -> bool {
     let root = |path: &Path| Some(repository_root(&path.canonicalize().ok()?)?.to_owned());
