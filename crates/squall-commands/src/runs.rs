@@ -79,8 +79,17 @@ pub fn find(store: &Path, run: &str) -> Result<PathBuf, Failure> {
             "no saved run in {}, which does not exist; to make one, run: squall demo",
             store.display()
         ))),
-        _ if run == "latest" => Ok(resolve_link_files(&store.join("latest"))),
+        _ if run == "latest" => Ok(latest_run(store)),
         _ => Ok(resolve_link_files(Path::new(run))),
+    }
+}
+
+/// Falls back to the newest run if the link is gone, as it may be after `squall clean`.
+fn latest_run(store: &Path) -> PathBuf {
+    let link = store.join("latest");
+    match link.symlink_metadata() {
+        Ok(_) => resolve_link_files(&link),
+        Err(_) => nth_newest_run(store, 1).unwrap_or(link),
     }
 }
 

@@ -76,3 +76,13 @@ fn a_run_with_a_file_of_the_user_is_kept_whole() {
     }
     assert!(of_maelstrom.join("results.edn").exists());
 }
+
+#[test]
+fn the_newest_remaining_run_becomes_the_latest() {
+    let shell = Shell::new();
+    fs::write(save_run(&shell).join("notes.txt"), "mine").unwrap();
+    save_run(&shell);
+
+    shell.run("clean --keep 0").assert_stdout_contains("Removed 1 of 2 runs");
+    shell.run("replay").assert_code(0).assert_stdout_contains("identical run");
+}
