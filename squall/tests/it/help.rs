@@ -101,6 +101,8 @@ fn a_hunt_without_its_flag_names_it() {
     for (words, correction) in [
         ("compose.yaml", "squall hunt --cluster compose.yaml"),
         ("-- ./check --fast", "squall hunt --command './check --fast'"),
+        ("lin-kv etcd.toml", "squall hunt --cluster etcd.toml"),
+        ("echo -- /bin/sh node.sh", "squall hunt echo --bin /bin/sh -- node.sh"),
         ("sh test.sh", "squall hunt --command 'sh test.sh'"),
     ] {
         let output = Shell::new().run(&format!("hunt {words}"));

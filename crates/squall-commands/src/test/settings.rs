@@ -367,6 +367,9 @@ fn parse_settings_for_nodes(
     if let NodeChoice::Program(program) = &node {
         find_script(program, &mut node_args, args.node_cwd.as_deref().map(Path::new))?;
     }
+    if !has_program && let Some(text) = args.explain_node_args(workload.name, &node_args) {
+        return Err(Failure::usage(text));
+    }
     Ok(Settings {
         workload,
         node,
