@@ -23,7 +23,12 @@ pub(super) fn render_index(progress: &Progress, site: Site<'_>) -> Markup {
             }
             div.invitation {
                 (render_next_step(progress, site))
-                a href="#paths" { "Choose a path" }
+                a href="#paths" {
+                    @match selected_learning_path(progress) {
+                        Some(path) => { "Your path: " (path.name) }
+                        None => "Choose a path",
+                    }
+                }
             }
             p.requirements { (describe_requirements(site)) }
             (figure::render(HOME_FIGURE, site))
@@ -115,5 +120,20 @@ fn render_method(site: Site<'_>) -> Markup {
                  Two of three stars complete the lesson."
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_chosen_path_is_named() {
+        let mut progress = Progress::default();
+        let render = |it: &Progress| render_index(it, Site::Served { key: "" }).into_string();
+        assert!(!render(&progress).contains("Your path"));
+
+        progress.learning_path = Some("systems".to_owned());
+        assert!(render(&progress).contains("Your path: systems"));
     }
 }
