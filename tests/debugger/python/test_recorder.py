@@ -357,6 +357,15 @@ class RecorderTest(unittest.TestCase):
         """)
         self.assertEqual(recording.checks, 13)
 
+    def test_a_later_statement_of_a_line_changes_an_object_without_a_path(self):
+        recording = self.record("""
+            from oracle import check
+            first, second = [], []
+            if not first: (first or second).append(1)
+            check()
+        """)
+        self.assertEqual(recording.checks, 1)
+
     def test_taking_from_a_queue_does_not_rewrite_the_other_items(self):
         recording = self.record("""
             import queue

@@ -69,6 +69,16 @@ class Accesses(PathParser):
         self.variables[name] = is_certain
         self.writes.append(Path(name))
 
+    def merge(self, other: Accesses) -> None:
+        """Adds the accesses of a statement that may run as part of this one."""
+        for name in other.variables:
+            self.variables.setdefault(name, False)
+        self.reads.update(other.reads)
+        self.writes += other.writes
+        self.calls += other.calls
+        self.effects += other.effects
+        self.has_unknown_target |= other.has_unknown_target
+
     def visit(self, node: Any, field: str | None = None) -> None:
         cls = type(node)
         if node is None or cls is ast.Constant:

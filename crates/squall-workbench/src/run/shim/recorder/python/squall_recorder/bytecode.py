@@ -69,20 +69,14 @@ class Code:
 
         if not HAS_COLUMNS:
             for line, others in sharing.items():
-                self._merge(self.by_line[line], others)
+                self.merged.add(self.by_line[line])
+                for other in others:
+                    self.by_line[line].accesses.merge(other.accesses)
         elif sharing:
             for index, (line, _, column, _) in enumerate(code.co_positions()):
                 if line in self.by_line:
                     begun = [it for it in sharing.get(line, ()) if it.start <= (line, column or 0)]
                     self.by_offset[index * INSTRUCTION_BYTES] = [self.by_line[line], *begun][-1]
-
-    def _merge(self, first: Statement, others: list[Statement]) -> None:
-        self.merged.add(first)
-        for other in others:
-            for name in other.accesses.variables:
-                first.accesses.variables.setdefault(name, False)
-            first.accesses.effects += other.accesses.effects
-            first.accesses.has_unknown_target |= other.accesses.has_unknown_target
 
 
 def find_function(code: CodeType, source: Source) -> Function | None:
