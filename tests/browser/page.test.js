@@ -117,9 +117,13 @@ test('the page gives the advice of the terminal about silent nodes', { skip }, a
   squall('new', 'python', 'broadcast', '--dir', 'silent');
   const flags = '--bin silent/node.py --node-count 2 --rate 20 --time-limit 2 --seed 1';
   squall('test', 'broadcast', '--store', 'silent-store', ...flags.split(' '));
-  const page = await open(t, await serve(t, 'view', 'latest', '--store', 'silent-store'));
+  const address = await serve(t, 'view', 'latest', '--store', 'silent-store');
+  const page = await open(t, address, {}, '.debugger-head');
+  const advice = /No node ever sent a message to another node/;
+  assert.match(await page.textContent('.debugger-head'), advice);
+  await page.click('text=Other panels');
   await page.waitForSelector('#verdict.broken');
-  assert.match(await page.textContent('.needed'), /No node ever sent a message to another node/);
+  assert.match(await page.textContent('.needed'), advice);
 });
 
 test('text of nodes and clients stays text', { skip }, async (t) => {

@@ -25,6 +25,7 @@ export function addDebugger(isShownFirst) {
     ask: answers === true ? askServer : answerFromSaved(answers),
     isSaved: answers !== true,
     createCodeView: (files, onPick) => new Listing(files, onPick),
+    advice: page.verdict.advice,
     buttons: [toPanels],
   });
   attachView(view, toPanels);

@@ -1,10 +1,10 @@
 // The frame of the view: its panes, its status message, and the buttons and keys that step.
 
 /** @import { Child } from "./elements.js" */
-/** @import { Position } from "./types.js" */
+/** @import { Host, Position } from "./types.js" */
 /** @typedef {(unit: "step" | "line", direction: number) => void} OnMove */
 
-import { button, element, fill } from "./elements.js";
+import { button, capitalize, element, fill } from "./elements.js";
 
 export class DebuggerLayout {
   headline = element("h2", {}, "Opening the recording…");
@@ -27,8 +27,8 @@ export class DebuggerLayout {
   #stepStepper;
   #lineStepper;
 
-  /** @param {Child[]} buttons @param {OnMove} onMove */
-  constructor(buttons, onMove) {
+  /** @param {Pick<Host, "advice" | "buttons">} host @param {OnMove} onMove */
+  constructor({ advice, buttons }, onMove) {
     this.#stepStepper = createStepper("step", onMove);
     this.#lineStepper = createStepper("line", onMove);
     const steppers = element(
@@ -50,6 +50,7 @@ export class DebuggerLayout {
       { class: "debugger-head" },
       this.headline,
       element("div", {}, ...buttons),
+      !!advice && element("p", { class: "aside" }, `${capitalize(advice)}.`),
     );
     this.root = element(
       "div",

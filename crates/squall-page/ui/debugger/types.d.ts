@@ -12,6 +12,8 @@ export interface Host {
   isSaved?: boolean;
   /** Called once for each recording. */
   createCodeView(files: Overview["files"], onPick: OnPick): CodeView;
+  /** What the terminal suggests about the failure, shown below the headline. */
+  advice?: string | null;
   /** The page's own buttons, beside the headline. */
   buttons: Child[];
 }

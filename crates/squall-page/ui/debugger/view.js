@@ -25,7 +25,7 @@ export class Debugger {
   /** @param {Host} host */
   constructor(host) {
     this.host = host;
-    this.layout = new DebuggerLayout(host.buttons, (unit, direction) => {
+    this.layout = new DebuggerLayout(host, (unit, direction) => {
       this.enqueue(async () => this.#recording?.move(unit, direction));
     });
     this.root = this.layout.root;
