@@ -56,6 +56,17 @@ async function checkPages(t, site) {
   assert.deepEqual(page.requests.filter((it) => !it.startsWith('file:')), []);
 }
 
+/** The failure of a learner's program opens in the debugger, which hides the verdict. */
+async function playToVerdict(page) {
+  await page.waitForSelector('#verdict strong', { state: 'attached' });
+  if (await page.isVisible('.debugger')) {
+    await page.waitForSelector('.debugger-body');
+    await page.click('text=Other panels');
+  }
+  if (await page.isVisible('[data-do=skip]')) await page.click('[data-do=skip]');
+  await page.waitForSelector('#verdict.broken, #verdict.unknown');
+}
+
 test('the exported lesson 0 plays its failure from disk, on a phone', { skip }, async (t) => {
   const page = await open(t, urlOf(exportSite('0'), 'index.html'), PHONE, 'h1');
   await page.screenshot({ path: join(shots, 'front.png') });
@@ -115,8 +126,7 @@ test('no link of the whole site is dead, and every failure plays', { skip }, asy
       await page.goto(run);
       const back = await page.locator('#lesson').evaluate((link) => link.href);
       assert.ok(existsSync(fileURLToPath(back)), `${run}: ${back}`);
-      if (await page.isVisible('[data-do=skip]')) await page.click('[data-do=skip]');
-      await page.waitForSelector('#verdict.broken, #verdict.unknown');
+      await playToVerdict(page).catch((error) => assert.fail(`${run}: ${error.message}`));
       count += 1;
     }
   }
