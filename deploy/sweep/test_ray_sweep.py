@@ -90,8 +90,9 @@ def main() -> None:
         cluster = Cluster()
         try:
             options = {"num_cpus": 1, "object_store_memory": 10**8, "node_ip_address": "127.0.0.1"}
-            # By default, Ray takes about 15 s to declare a node dead.
-            config = {"health_check_period_ms": 200, "health_check_initial_delay_ms": 0}
+            # By default, Ray takes about 15 s to declare a node dead. The delay keeps it from doing
+            # so to a node that is still starting on a busy machine.
+            config = {"health_check_period_ms": 200, "health_check_initial_delay_ms": 20_000}
             head = cluster.add_node(include_dashboard=False, _system_config=config, **options)
             second = cluster.add_node(**options)
             test_lost_node(cluster, second, root / "lost")

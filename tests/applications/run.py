@@ -56,7 +56,8 @@ APPLICATIONS = {
     "socket.io": Application(["node", HERE / "socket-io-app.js"]),
 }
 ELECTION_TIMEOUT_S = 60
-APPLICATION_TIMEOUT_S = 300
+# bullmq-trim takes three minutes on two 2 GHz cores, and much longer if they are busy.
+APPLICATION_TIMEOUT_S = 900
 
 
 def info(port):
