@@ -301,7 +301,10 @@ build_commit() {
   mkdir -p "$tree"
   # With the commit's own timestamps, Cargo would take another commit's crates to be up to date.
   git archive "$1" | tar --extract --touch --directory "$tree"
-  (cd "$tree" && cargo build --quiet --locked --bin squall --target-dir "$build")
+  # The upgraded clusters hold too little data to repay the build time of optimization.
+  sed -i /opt-level/d "$tree/Cargo.toml"
+  (cd "$tree" && CARGO_INCREMENTAL=0 CARGO_PROFILE_DEV_DEBUG_ASSERTIONS=false \
+    cargo build --quiet --locked --bin squall --target-dir "$build")
   # An interrupted copy must not count as cached.
   cp "$build/debug/squall" "$2.partial"
   mv "$2.partial" "$2"
@@ -384,8 +387,7 @@ step_planted_bugs() {
 
 step_flaky_tests() {
   use_release_build
-  python3 -B benches/flaky/hunt.py "$squall"
-  python3 -B benches/flaky/classes.py "$squall"
+  python3 -B "benches/flaky/$1.py" "$squall"
 }
 
 # Hunts on squall's own systems, with failing disks too. HUNT_SECONDS makes each hunt longer.
