@@ -239,15 +239,11 @@ fn run(verb: Task) -> Result<bool, Error> {
                 _ => Part::Mistakes,
             });
             let squall = bin.and_then(|bin| std::path::absolute(bin).ok());
-            let order = lessons::Options {
-                lesson,
-                part,
-                is_quick: quick,
-                squall,
-                is_piece: piece,
-                language: lang,
-            };
-            lessons::run(&order)
+            let order = lessons::Options { lesson, part, is_quick: quick, squall, is_piece: piece };
+            match lang {
+                Some(language) => lessons::run_language(&order, &language),
+                None => lessons::run(&order),
+            }
         }
         Task::Sessions(options) => lessons::sessions::run(&options),
         Task::Challenges { real, out } => challenges::run(real, out.as_deref()),

@@ -53,8 +53,6 @@ pub struct Options {
     /// Whether to run only the subset for CI: the second star of the Python programs, the first
     /// mistake, and the commands that run no external program.
     pub is_piece: bool,
-    /// If set, only the starters and solutions in this language are tested.
-    pub language: Option<String>,
 }
 
 /// A directory under `lessons/`.
@@ -90,6 +88,18 @@ struct Sandbox {
 /// # Errors
 /// Fails if squall cannot be built or started, or if a lesson cannot be read.
 pub fn run(order: &Options) -> Result<bool, Error> {
+    run_selected(order, None)
+}
+
+/// Like [`run`], but tests only the starters and solutions in one language.
+///
+/// # Errors
+/// Fails if squall cannot be built or started, or if a lesson cannot be read.
+pub fn run_language(order: &Options, language: &str) -> Result<bool, Error> {
+    run_selected(order, Some(language))
+}
+
+fn run_selected(order: &Options, language: Option<&str>) -> Result<bool, Error> {
     let squall = match &order.squall {
         Some(squall) => squall.clone(),
         None if order.is_quick => build_debug_binary()?,
@@ -104,8 +114,8 @@ pub fn run(order: &Options) -> Result<bool, Error> {
     let wants = |part| order.part.is_none_or(|it| it == part);
     let mut checks = VecDeque::new();
     for lesson in &lessons {
-        if order.language.is_some() {
-            checks.extend(programs::program_checks(&place, lesson, order));
+        if language.is_some() {
+            checks.extend(programs::program_checks(&place, lesson, order.is_piece, language));
             continue;
         }
         if lesson.manifest.contains_key("based-on") {
@@ -121,7 +131,7 @@ pub fn run(order: &Options) -> Result<bool, Error> {
             });
         }
         if wants(Part::Programs) {
-            checks.extend(programs::program_checks(&place, lesson, order));
+            checks.extend(programs::program_checks(&place, lesson, order.is_piece, None));
         }
         if wants(Part::Mistakes) {
             checks.extend(variants::variant_checks(&place, lesson, order.is_piece)?);

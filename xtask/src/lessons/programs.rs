@@ -9,7 +9,7 @@ use std::sync::OnceLock;
 use serde_json::Value;
 use toml::Table;
 
-use super::{Check, CheckFailure, Lesson, Options, Sandbox, read_file, report_skipped};
+use super::{Check, CheckFailure, Lesson, Sandbox, read_file, report_skipped};
 use crate::measure::Program;
 use crate::{Error, root};
 
@@ -33,10 +33,10 @@ pub(super) fn read_solution(lesson: &Lesson, language: &str) -> Result<String, E
 pub(super) fn program_checks<'a>(
     sandbox: &'a Sandbox,
     lesson: &'a Lesson,
-    options: &Options,
+    is_piece: bool,
+    language: Option<&str>,
 ) -> Vec<Check<'a>> {
-    let is_piece = options.is_piece;
-    let only = options.language.as_deref().or(is_piece.then_some("python"));
+    let only = language.or(is_piece.then_some("python"));
 
     let mut checks = Vec::new();
     for (language, file) in LANGUAGES {
