@@ -4,6 +4,9 @@ use raft_adapter::{Bug, Member};
 use squall_workbench::{RunVerdict, Trial};
 
 const RUNS: u64 = 3_000;
+/// A hunt stops at its first finding. This bug takes from 200 to over 7,000 runs, depending on the
+/// seed.
+const RUNS_TO_FIND_MAX: u64 = 15_000;
 
 #[test]
 fn the_adapter_is_linearizable() {
@@ -14,7 +17,8 @@ fn the_adapter_is_linearizable() {
 
 #[test]
 fn a_vote_that_is_not_saved_is_found_and_shrunk() {
-    let report = Trial::new("lin-kv", || Member::new(Some(Bug::VoteNotSaved))).hunt(RUNS);
+    let trial = Trial::new("lin-kv", || Member::new(Some(Bug::VoteNotSaved)));
+    let report = trial.hunt(RUNS_TO_FIND_MAX);
     println!("{report}");
     let finding = report.finding.expect("the hunt finds the bug");
     // Two leaders in one term overwrite committed entries. Either a client notices that first, or
