@@ -3,10 +3,9 @@
 use raft_adapter::{Bug, Member};
 use squall_workbench::{RunVerdict, Trial};
 
-const RUNS: u64 = 3_000;
-/// A hunt stops at its first finding. This bug takes from 200 to over 7,000 runs, depending on the
-/// seed.
-const RUNS_TO_FIND_MAX: u64 = 15_000;
+/// Both hunts share this budget, so the correct adapter must survive a hunt that finds the planted
+/// bug. That takes from 200 to over 7,000 runs, depending on the seed.
+const RUNS: u64 = 15_000;
 
 #[test]
 fn the_adapter_is_linearizable() {
@@ -17,8 +16,7 @@ fn the_adapter_is_linearizable() {
 
 #[test]
 fn a_vote_that_is_not_saved_is_found_and_shrunk() {
-    let trial = Trial::new("lin-kv", || Member::new(Some(Bug::VoteNotSaved)));
-    let report = trial.hunt(RUNS_TO_FIND_MAX);
+    let report = Trial::new("lin-kv", || Member::new(Some(Bug::VoteNotSaved))).hunt(RUNS);
     println!("{report}");
     let finding = report.finding.expect("the hunt finds the bug");
     // Two leaders in one term overwrite committed entries. Either a client notices that first, or
