@@ -72,6 +72,15 @@ rule("An event is late exactly if the watermark has reached the end of its windo
   event(4999, 128, "late")
 end)
 
+rule("An event survives a kill as soon as it is accepted.", function()
+  hint "Is the event in the source's file before the response leaves the node?"
+  start { nodes = { "n1" } }
+  event(100, 1, "accepted")
+  restart()
+  event(2100, 2, "accepted")
+  expect({ 1 }, "After a restart right after the first event")
+end)
+
 rule("Every window keeps its own total across a restart, even if that is 0.", function()
   hint "Does each closed window appear in numerical order, with 0 if it has no events?"
   start { nodes = { "n1" } }

@@ -28,15 +28,19 @@ local function contains(body, value)
   return has_at(body, value, body, value)
 end
 
+--- Sends one vote. Returns the pattern of its acknowledgment, if the node's own votes expect one.
+local function send_vote(step, seq, value, voter)
+  local template = templates[step]
+  local body = substitute(template,
+    { n1 = voter, n2 = sender, n3 = "n1", [SEQ] = seq, [VALUE] = value })
+  body.msg_id = nil
+  if template.msg_id then return request(voter, body) end
+  send(voter, body)
+end
+
 -- Sends a vote for a broadcast of `sender` from each of the nodes numbered `first` to `last`.
 local function vote(step, seq, value, first, last)
-  for number = first, last or first do
-    local voter, template = nodes[number], templates[step]
-    local body = substitute(template,
-      { n1 = voter, n2 = sender, n3 = "n1", [SEQ] = seq, [VALUE] = value })
-    body.msg_id = nil
-    if template.msg_id then request(voter, body) else send(voter, body) end
-  end
+  for number = first, last or first do send_vote(step, seq, value, nodes[number]) end
   -- Limit: A node must vote or deliver within 0.5 s of the message that allows it.
   sleep(0.5)
 end
@@ -249,7 +253,8 @@ rule("A restarted node keeps its own votes and those that it has acknowledged.",
     their original order?]]
   begin(4)
   vote("initial", 1, A, 2)
-  vote("ready", 1, A, 3)
+  local acknowledgment = send_vote("ready", 1, A, nodes[3])
+  if acknowledgment then receive(acknowledgment, 0.5) else sleep(0.5) end
   restart()
   vote("initial", 1, B, 2)
   check(not has_voted("echo", 1, B), "n1 echoed %s, and after a restart %s.", A, B)

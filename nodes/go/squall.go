@@ -600,11 +600,7 @@ func (n *Node) post(dest string, body Body, idName string, id any) {
 }
 
 func (n *Node) write(line []byte) {
-	if len(n.logs) > 0 {
-		n.held = append(n.held, line...) // a full n.out would write it before the end of the turn
-	} else {
-		n.out.Write(line)
-	}
+	n.held = append(n.held, line...) // a full n.out would write it before the end of the turn
 }
 
 // flush syncs the logs, and then writes the messages of this turn.

@@ -151,6 +151,8 @@ wire! {
         reports_effects: bool,
         /// Whether a file's change time can differ from its modification time.
         tracks_change_times: bool,
+        /// Whether to send a [`Frame::Checkpoint`] for each copy in `checkpoint_dir`.
+        marks_checkpoints: bool,
     }
 }
 
@@ -606,6 +608,10 @@ wire! {
         SignalContainer { signal: u32 },
         /// Gives a container without processes a new address. squall then removes its upper tree.
         Recreate { ip: u32 },
+        /// The data has been copied. The earlier frames precede the change that follows the copy.
+        Checkpoint,
+        /// Stops the machine before the next change to its data that follows a message in one turn.
+        StopAfterSending,
     }
 }
 

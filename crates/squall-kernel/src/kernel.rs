@@ -157,6 +157,7 @@ impl Kernel {
                 Frame::StopAt { point, count } => {
                     self.disk.crash_points.awaited = Some((point, count));
                 }
+                Frame::StopAfterSending => self.disk.crash_points.awaits_message = true,
                 Frame::InterruptWrites => self.disk.crash_points.interrupts_writes = true,
                 Frame::FailDisk { failure } => self.disk.failure = Some(failure),
                 Frame::Vary { variations } => self.vary(variations),

@@ -12,9 +12,21 @@ pub const DISK_JOURNAL_SUFFIX: &str = ".journal";
 
 const STDIN: u64 = 0;
 const STDOUT: u64 = 2;
+/// The variable that asks for a mark after each checkpoint, and the line of that mark.
+const MARKS_VARIABLE: &str = "SQUALL_CHECKPOINT_MARKS";
+const MARK: &[u8] = b"{\"src\":\"\",\"dest\":\"timer\",\"body\":{\"type\":\"checkpoint\"}}\n";
 /// The variables that differ between two runs of one plan, and could change a program's addresses.
-const VOLATILE_VARIABLES: [&str; 8] =
-    ["SQUALL_SHIM", "SQUALL_RUN", "SQUALL_GENERATOR", "SQUALL_DATA", "PWD", "OLDPWD", "SHLVL", "_"];
+const VOLATILE_VARIABLES: [&str; 9] = [
+    MARKS_VARIABLE,
+    "SQUALL_SHIM",
+    "SQUALL_RUN",
+    "SQUALL_GENERATOR",
+    "SQUALL_DATA",
+    "PWD",
+    "OLDPWD",
+    "SHLVL",
+    "_",
+];
 /// A shim delays threads at locks. The model sees only the rarer waits for a lock, and delays fewer
 /// of them, because a runtime's own threads wait far more often.
 const STALL_RARITY: u64 = 8;
@@ -80,6 +92,7 @@ impl Stdio {
             name,
             temp_dir: sibling(".tmp"),
             checkpoint_dir: Some(sibling(".checkpoints")),
+            marks_checkpoints: get(MARKS_VARIABLE).is_some(),
             data_dir,
             preempt_one_in: one_in,
             stall_one_in: one_in * STALL_RARITY,
@@ -142,6 +155,7 @@ impl Stdio {
                     output.stdout.extend_from_slice(&bytes[..complete]);
                     self.unfinished.extend_from_slice(&bytes[complete..]);
                 }
+                Frame::Checkpoint => output.stdout.extend_from_slice(MARK),
                 Frame::Disk { .. } => self.turn([frame].into()).encode(&mut output.journal),
                 Frame::Log { bytes, .. } => output.stderr.extend(bytes),
                 Frame::Exited { status, .. } => output.status = Some(status),

@@ -81,11 +81,12 @@ mod twins;
 pub use clock::LoopWaker;
 pub use edit::{Edit, MessageDelay, MessageSelector, TimedMessageRef};
 pub use envelope::{Envelope, SYMBOLS_MAX, Symbol};
+pub use host::interruption::{Interruption, WriteFaults};
 pub use host::platform::*;
 pub use host::{
-    DATA_RACE, DataSnapshot, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX, LOG_BYTES_MAX, OWN_TIME,
-    ProbeResult, ProcessSpec, SHIM_VARIABLE, SpawnError, SpawnMode, StandaloneError,
-    StandaloneProcess, TurnListener, interrupt_programs_on,
+    CHECKPOINT_BYTES_MAX, DATA_RACE, DataSnapshot, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX,
+    LOG_BYTES_MAX, MARKS_VARIABLE, OWN_TIME, ProbeResult, ProcessSpec, SHIM_VARIABLE, SpawnError,
+    SpawnMode, StandaloneError, StandaloneProcess, TurnListener, interrupt_programs_on,
 };
 pub use host::{
     DriverHost, Factory, Finding, Host, HostInput, InProcess, LifecycleChange, Line, Notice, Op,

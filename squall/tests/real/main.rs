@@ -25,6 +25,7 @@ mod chat_access;
 mod cluster;
 #[cfg(target_os = "linux")]
 mod confined_run;
+mod crash_order;
 mod debugger;
 #[cfg(target_os = "linux")]
 mod delivery;

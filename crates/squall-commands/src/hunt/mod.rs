@@ -3,6 +3,7 @@
 pub(crate) mod distinct;
 pub(crate) mod finding;
 mod grading;
+mod model_gaps;
 pub(crate) mod not_varied;
 mod real_time;
 pub(crate) mod report;

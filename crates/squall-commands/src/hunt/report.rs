@@ -60,6 +60,9 @@ pub(crate) struct HuntScope {
     /// A file of a program that was not seen to sync anything.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) unsynced_file: Option<String>,
+    /// See [`Hunt::hidden_writes`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) hidden_writes: Option<String>,
     /// The files that did not count as stored data.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) ignored_files: Vec<String>,
@@ -90,6 +93,7 @@ impl HuntScope {
             has_long_histories: hunt.has_long_histories(),
             keeps_file_names: hunt.has_power_loss() && !request.has_explicit_faults(),
             unsynced_file: hunt.unsynced_file().map(str::to_owned),
+            hidden_writes: hunt.hidden_writes().map(str::to_owned),
             has_program: request.test.settings.has_program(),
             lacks_restarts: !hunt.stores_data() && !request.has_explicit_faults(),
             ignored_files: hunt.ignored_files().to_vec(),
@@ -113,6 +117,7 @@ impl HuntScope {
             has_long_histories: false,
             keeps_file_names: false,
             unsynced_file: None,
+            hidden_writes: None,
             ignored_files: Vec::new(),
             left_out: servers.clone().flat_map(|it| it.left_out.clone()).collect(),
             not_varied: servers
@@ -254,6 +259,7 @@ impl HuntOutcome {
             "read_data": tally.has_read_data, "not_varied": scope.not_varied,
             "strategy_events": tally.strategy_events, "silent_nodes": tally.silent_nodes,
             "silent_run": self.silent_run, "unsynced_file": scope.unsynced_file,
+            "gaps": super::model_gaps::list(scope, &self.tally),
             "peer_messages": tally.has_peer_messages,
             "unserved": BTreeMap::from_iter(tally.always_failing_functions()),
             "runs": Vec::from_iter(self.findings().iter().map(|finding| &finding.dir)),
@@ -405,6 +411,10 @@ impl HuntOutcome {
             let text = untried::describe(&self.scope, &self.tally);
             if !text.is_empty() {
                 write_row("not tried", &escape_for_display(&text), out);
+            }
+            let gaps = super::model_gaps::list(&self.scope, &self.tally);
+            if !gaps.is_empty() {
+                write_row("gaps", &escape_for_display(&gaps.join("; ")), out);
             }
             return;
         }

@@ -574,6 +574,16 @@ fn write_fault_warnings(data: &ReportData<'_>, paint: Painter, row: &mut dyn FnM
         row("", &format!("{} {text}", paint.warning("?")));
         row("", "--time-limit, reduce --nemesis-interval, or try another --seed");
     }
+
+    // In virtual time, a plain kill of a program comes only after a whole step.
+    let plan = data.plan;
+    let is_simulated_program = plan.clock == ClockKind::Virtual && has_program(plan);
+    let has_only_plain_kills =
+        checked.faults.contains_key("kill") && !plan.faults().any(|fault| fault.needs_file_hooks());
+    if checked.word == RunVerdict::Held && is_simulated_program && has_only_plain_kills {
+        row("", "no kill came within a handler; for that, add kill-between-writes");
+    }
+
     if metric_value(&checked.results, "cut-messages").as_deref() == Some("0") {
         let mark = paint.warning("?");
         row("", &format!("{mark} the partitions had no effect: no message crossed them."));

@@ -9,23 +9,33 @@ use super::view::Area;
 use crate::abi::{AT_FDCWD, EEXIST, O_CREAT, O_WRONLY, S_IFDIR, S_IFMT};
 use crate::calls::{Caller, Outcome, Stop};
 use crate::memory::c_string;
-use crate::{Arg, Call};
+use crate::{Arg, Call, Frame};
 
 /// The limit on the copies in one step. Later changes get none.
 const COPIES_MAX: u32 = 64;
 
 impl Caller<'_> {
-    pub(super) fn save_checkpoint(&mut self, area: Area, is_change: bool) {
+    /// Lets a crash strike before a file operation, if that changes the data.
+    pub(super) fn prepare_change(&mut self, area: Area, is_change: bool) -> Outcome<()> {
+        if area == Area::Data && is_change {
+            self.stop_after_sending()?;
+            self.save_checkpoint();
+        }
+        Ok(())
+    }
+
+    fn save_checkpoint(&mut self) {
         let config = &self.kernel.config;
-        let Some(dir) = config.checkpoint_dir.clone().filter(|_| area == Area::Data && is_change)
-        else {
-            return;
-        };
+        let Some(dir) = config.checkpoint_dir.clone() else { return };
         let data = config.data_dir.clone();
         for number in 0..COPIES_MAX {
             let copy = [&dir, format!("/{number}").as_bytes()].concat();
-            if self.copy_tree(&data, &copy) != Err(Stop::Error(EEXIST)) {
-                return;
+            match self.copy_tree(&data, &copy) {
+                Err(Stop::Error(EEXIST)) => {}
+                Ok(_) if self.kernel.config.marks_checkpoints => {
+                    return self.kernel.outbox.push(Frame::Checkpoint);
+                }
+                _ => return,
             }
         }
     }

@@ -1,4 +1,4 @@
-//! Stops the machine after a chosen file operation, so that squall can crash it there.
+//! Stops the machine at a chosen file operation, so that squall can crash it there.
 //!
 //! A *crash point* is a pair of consecutive operations, such as "resizing log, then syncing log".
 //! Unlike a time or a count, it still names the same step of a program after a plan has changed.
@@ -8,8 +8,9 @@ use alloc::format;
 use alloc::string::String;
 
 use super::Disk;
-use crate::calls::Caller;
-use crate::{Frame, mask_numbers};
+use crate::calls::{Caller, Outcome, Stop};
+use crate::scheduler::Wait;
+use crate::{Frame, NEVER, Segment, mask_numbers};
 
 /// The limit on the crash points that are reported for each [`Frame::Vary`]. Further ones are not.
 const REPORTED_MAX: usize = 128;
@@ -31,6 +32,8 @@ pub(crate) struct CrashPoints {
     pub(crate) countdown: (u64, u32),
     /// The crash point at which it stops, and how often it must still be reached.
     pub(crate) awaited: Option<(String, u64)>,
+    /// Whether it stops before a change that follows a message in the same turn.
+    pub(crate) awaits_message: bool,
     /// Whether a synchronous write at which it stops is still in progress.
     pub(crate) interrupts_writes: bool,
     previous_operation: String,
@@ -66,6 +69,24 @@ impl Disk {
 }
 
 impl Caller<'_> {
+    /// Stops the machine instead of making a change, if squall waits for one after a message. A
+    /// turn takes no time for squall, so a kill at a fixed time could never come between the two.
+    pub(super) fn stop_after_sending(&mut self) -> Outcome<()> {
+        let is_message =
+            |frame: &Frame| matches!(frame, Frame::Segment { segment: Segment::Data { .. }, .. });
+        if !self.kernel.disk.crash_points.awaits_message
+            || !self.kernel.outbox.iter().any(is_message)
+        {
+            return Ok(());
+        }
+
+        let operation = "sending a message, and before changing its data".into();
+        self.kernel.outbox.push(Frame::Stopped { operation });
+        self.kernel.is_paused = true;
+        (self.thread().wait, self.thread().deadline) = (Wait::Busy, NEVER);
+        Err(Stop::Block)
+    }
+
     /// Counts a completed change to a file, and stops the machine if squall waits for this one.
     pub(super) fn count_operation(&mut self, kind: Operation, verb: &str, path: &[u8]) {
         let Some(name) = self.kernel.path_on_disk(path) else { return };

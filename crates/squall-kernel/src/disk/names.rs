@@ -104,7 +104,7 @@ impl Caller<'_> {
 
     /// Makes a real call that changes a directory.
     fn change_name(&mut self, call: Call, path: &Path, rest: [u64; 2]) -> Outcome {
-        self.save_checkpoint(path.entry.area, true);
+        self.prepare_change(path.entry.area, true)?;
         self.call_on_path(call, path, rest)
     }
 
@@ -164,7 +164,7 @@ impl Caller<'_> {
         self.prepare_new_entry(&mut path)?;
         require(!path.has_final_slash(), ENOENT)?;
 
-        self.save_checkpoint(path.entry.area, true);
+        self.prepare_change(path.entry.area, true)?;
         self.create_real_link(&target, &path.entry.real)?;
         self.record_creation(&path, target)
     }
@@ -241,7 +241,7 @@ impl Caller<'_> {
 
     /// Makes a real call on two paths.
     fn call_on_paths(&mut self, call: Call, from: &Path, to: &Path, flags: u64) -> Outcome {
-        self.save_checkpoint(to.entry.area, true);
+        self.prepare_change(to.entry.area, true)?;
         let (from, to) = (from.real(), to.real());
         let directory = || Arg::Value(AT_FDCWD);
         let args = [directory(), Arg::In(&from), directory(), Arg::In(&to), Arg::Value(flags)];

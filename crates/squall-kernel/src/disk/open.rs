@@ -97,7 +97,7 @@ impl Caller<'_> {
 
         let area = path.entry.area;
         let truncates = flags & O_TRUNC != 0 && path.entry.kind() == S_IFREG;
-        self.save_checkpoint(area, is_new || truncates);
+        self.prepare_change(area, is_new || truncates)?;
         let real = self.call_on_path(Call::Openat, &path, [real_flags, mode])?;
         if is_new && area != Area::System {
             self.record_creation(&path, Vec::new())?;

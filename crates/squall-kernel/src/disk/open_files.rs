@@ -124,7 +124,7 @@ impl Caller<'_> {
             self.charge_quota(buffers.len(), 0)?;
         }
         let mut bytes = self.gather(buffers, 0, u64::MAX)?;
-        self.save_checkpoint(area, true);
+        self.prepare_change(area, true)?;
         let call = if offset.is_some() { Call::Pwrite } else { Call::Write };
         let (length, at) = (bytes.len() as u64, offset.unwrap_or(0));
         let count = self.real(
@@ -171,7 +171,7 @@ impl Caller<'_> {
             return Ok(0);
         }
         let &mut RealFile { fd: real, area, .. } = self.real_file(fd)?;
-        self.save_checkpoint(area, true);
+        self.prepare_change(area, true)?;
         self.forward(Call::Ftruncate, [real, length])?;
         self.record_resize(fd, length)
     }

@@ -32,7 +32,7 @@ use squall_terminal::{stop, threads};
 use squall_workbench::{Job, SharedLaunchers, WorkerPool};
 use squall_world::{ClockKind, Plan, ProcessPool, StandaloneError};
 
-use self::host::ProgramHost;
+use self::host::{ProgramHost, ScriptNeeds};
 pub(crate) use self::host::{ServiceHarness, SharedHost};
 pub use self::invariants::create_monitor;
 pub(crate) use self::invariants::{invariants_flag, take_skipped_invariants};
@@ -308,8 +308,14 @@ impl<'a> Rules<'a> {
         pool: Option<ProcessPool>,
     ) -> mlua::Result<(Lua, SharedHost, Vec<Table>)> {
         let lua = script::new_interpreter(RULES_FILE)?;
-        let host =
-            Rc::new(RefCell::new(ProgramHost::new(subject.clone(), self.has_power_loss(), pool)?));
+        let needs = ScriptNeeds {
+            // An included script may restart the node too.
+            restarts: ["restart(", "kill(", "include"]
+                .iter()
+                .any(|call| self.script.contains(call)),
+            power_loss: self.has_power_loss(),
+        };
+        let host = Rc::new(RefCell::new(ProgramHost::new(subject.clone(), needs, pool)?));
         host::install_globals(&lua, &host)?;
         lua.globals().set("from_scratch", self.is_strict)?;
         if let Some(result) = self.surveyed.get() {

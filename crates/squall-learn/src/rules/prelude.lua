@@ -177,7 +177,7 @@ end
 function kill()
   if is_running then note(name .. " is killed") end
   is_running = false
-  host.kill()
+  host.crash(name or "")
 end
 
 function lose_power()

@@ -33,6 +33,8 @@ pub enum CrashPoint {
     After(u64, FileOperation),
     /// The last of this many that match a [`Signal`](squall_world::variations::Signal).
     Named(u64, String),
+    /// Instead, just before the next change that closely follows a message.
+    AfterSending,
 }
 
 impl CrashPoint {
@@ -40,6 +42,7 @@ impl CrashPoint {
         match self {
             Self::After(operations, kind) => Frame::StopAfter { operations, kinds: kind as u32 },
             Self::Named(count, point) => Frame::StopAt { point, count },
+            Self::AfterSending => Frame::StopAfterSending,
         }
     }
 }

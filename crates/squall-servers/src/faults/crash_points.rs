@@ -1,4 +1,4 @@
-//! `kill-between-writes`: kills a simulated server right after one of its file operations.
+//! `kill-between-writes`: kills a simulated server at one of its file operations.
 
 use std::rc::Rc;
 use std::time::Duration;
@@ -41,6 +41,7 @@ impl Nemesis {
         let count = event.words.get("after").and_then(Value::as_u64);
         let point = match event.words.get("point").and_then(Value::as_str) {
             Some(name) => CrashPoint::Named(count.unwrap_or(1), name.to_owned()),
+            None if event.words.contains_key("sent") => CrashPoint::AfterSending,
             None => CrashPoint::After(count.unwrap_or(drawn), kind),
         };
         let verb = if loses_power { "lost power" } else { "killed" };

@@ -265,7 +265,10 @@ pub(super) fn describe_fault(
     let how =
         match (what.as_str(), settings["after"].as_u64().filter(|_| settings["point"].is_null())) {
             ("kill-between-writes", Some(count)) => {
-                format!(" after file operation {count} of a step")
+                format!("{power} after file operation {count} of a step")
+            }
+            ("kill-between-writes", None) if settings["sent"].is_string() => {
+                format!("{power} between a send and a file operation")
             }
             ("kill-between-writes", None) => {
                 format!("{power} after one of its next file operations")

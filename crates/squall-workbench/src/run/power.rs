@@ -1,15 +1,15 @@
 //! Gives a program a disk that can lose power. The system-call layer reports its syncs, or else
 //! hooks write them to a [log](sync_log).
 
-use std::io;
 use std::path::{self, Path, PathBuf};
 use std::sync::OnceLock;
+use std::{io, mem};
 
 use squall_node::{ActorId, Instant, Moment};
 use squall_world::faults::Skew;
 use squall_world::{
-    Finding, Host, HostInput, LifecycleChange, Line, OWN_TIME, Output, Outputs, Plan, ProcessSpec,
-    Progress,
+    Finding, Host, HostInput, Interruption, LifecycleChange, Line, OWN_TIME, Output, Outputs, Plan,
+    ProcessSpec, Progress, WriteFaults,
 };
 
 use super::shim::{LaunchMode, course_hooks};
@@ -49,7 +49,7 @@ impl Disk {
                 if loses_power {
                     PowerLoss::apply(data)?;
                 }
-                // A kill between writes replaces the files, so the log's inodes become meaningless.
+                // Whatever has survived counts as durable from now on.
                 sync_log::clear(data)
             }
         }
@@ -61,6 +61,8 @@ struct HostWithDisk {
     disk: Disk,
     actor: ActorId,
     name: String,
+    /// Whether the log of syncs describes files that have since been replaced.
+    is_log_stale: bool,
 }
 
 /// Makes a program report its syncs, if the plan asks for that.
@@ -102,7 +104,8 @@ pub(super) fn add_disk(
         true => Disk::Logged(data.to_owned()),
         false => Disk::Layer(DISK_FACTORY.get().ok_or_else(missing)?(data).map_err(environment)?),
     };
-    Ok(Box::new(HostWithDisk { inner, disk, actor, name: plan.nodes[actor.index()].clone() }))
+    let name = plan.nodes[actor.index()].clone();
+    Ok(Box::new(HostWithDisk { inner, disk, actor, name, is_log_stale: false }))
 }
 
 impl HostWithDisk {
@@ -144,7 +147,8 @@ impl Host for HostWithDisk {
     ) -> Progress {
         let progress = self.inner.life(at, actor, change, out);
         if let LifecycleChange::Kill { power } = change
-            && let Err(error) = self.disk.crash(power.is_some())
+            && let Err(error) =
+                self.disk.crash(!mem::take(&mut self.is_log_stale) && power.is_some())
         {
             self.end_run(&error, out);
         }
@@ -169,18 +173,25 @@ impl Host for HostWithDisk {
         }
     }
 
-    fn tear_write(&mut self, key: u64) -> bool {
-        self.revertible().is_some_and(|host| host.tear_write(key))
-    }
-
     fn start_checkpoints(&mut self) {
         if let Some(host) = self.revertible() {
             host.start_checkpoints();
         }
     }
 
-    fn restore_checkpoint(&mut self, choices: &[usize]) -> Option<usize> {
-        self.revertible()?.restore_checkpoint(choices)
+    fn interrupt_step(
+        &mut self,
+        faults: &WriteFaults,
+        outputs: &mut Vec<Output>,
+    ) -> Option<Interruption> {
+        let interruption = self.revertible()?.interrupt_step(faults, outputs)?;
+        if let Disk::Logged(data) = &self.disk
+            && interruption.replaced_files()
+        {
+            // With a log of other inodes, the power loss might discard synced data.
+            self.is_log_stale = sync_log::rewind(data, interruption.later_checkpoints).is_err();
+        }
+        Some(interruption)
     }
 
     fn has_unread_input(&self) -> bool {

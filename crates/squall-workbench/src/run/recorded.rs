@@ -10,8 +10,8 @@ use squall_node::{ActorId, Instant, Moment};
 use squall_terminal::stop;
 use squall_world::faults::Skew;
 use squall_world::{
-    Bounds, Host, HostInput, LifecycleChange, Output, Outputs, Plan, ProcessSpec, Progress,
-    TurnListener,
+    Bounds, Host, HostInput, Interruption, LifecycleChange, Output, Outputs, Plan, ProcessSpec,
+    Progress, TurnListener, WriteFaults,
 };
 
 use super::builder::WorldBuilder;
@@ -155,16 +155,16 @@ impl Host for RecordedHost {
         self.inner.watch_files();
     }
 
-    fn tear_write(&mut self, key: u64) -> bool {
-        self.inner.tear_write(key)
-    }
-
     fn start_checkpoints(&mut self) {
         self.inner.start_checkpoints();
     }
 
-    fn restore_checkpoint(&mut self, choices: &[usize]) -> Option<usize> {
-        self.inner.restore_checkpoint(choices)
+    fn interrupt_step(
+        &mut self,
+        faults: &WriteFaults,
+        outputs: &mut Vec<Output>,
+    ) -> Option<Interruption> {
+        self.inner.interrupt_step(faults, outputs)
     }
 
     fn has_unread_input(&self) -> bool {

@@ -10,6 +10,8 @@
 //! | `synchronous` | the file was opened so that every write is durable |
 //! | `untracked` | the file was opened by a program that can sync it without the hooks |
 //! | `untracked-all` | the program may have synced any file without the hooks |
+//! | `checkpoint` | the data directory was copied, and a mark was written. Both numbers are 0 |
+//! | `name` | follows a `checkpoint` for each entry, and ends with the entry's relative path |
 //!
 //! Rust has no hooks: the module `fs` of its node library writes these lines.
 //!
@@ -71,6 +73,11 @@ impl PowerLoss {
         self.truncated.iter().map(|(name, _)| name.display().to_string())
     }
 
+    /// Returns a file that the program may have written without the hooks.
+    pub(crate) fn untracked_file(&self) -> Option<String> {
+        self.untracked.as_ref().map(|name| name.display().to_string())
+    }
+
     /// Describes each truncation.
     pub fn notes(&self) -> Vec<String> {
         let note = |(name, bytes): &(PathBuf, u64)| {
@@ -104,6 +111,37 @@ pub(crate) fn clear(data: &Path) -> io::Result<()> {
     }
 }
 
+/// Takes the log back to a checkpoint whose copy has replaced the files. `later_checkpoints` counts
+/// those after it. If the log lacks that checkpoint, it is emptied, so that nothing can be lost.
+pub fn rewind(data: &Path, later_checkpoints: Option<usize>) -> io::Result<()> {
+    let log = fs::read(log_path(data)).unwrap_or_default();
+    let log = String::from_utf8_lossy(&log);
+    let lines: Vec<&str> = log.lines().collect();
+    let mut checkpoints = (0..lines.len()).rev().filter(|at| lines[*at].starts_with("checkpoint "));
+    let Some(checkpoint) = later_checkpoints.and_then(|count| checkpoints.nth(count)) else {
+        return clear(data);
+    };
+
+    // Each copy has a new inode.
+    let mut inodes = SortedMap::new();
+    for line in &lines[checkpoint + 1..] {
+        let Some(("name", inode, _)) = parse_record(line) else { break };
+        let path = line.splitn(4, ' ').nth(3).unwrap_or_default();
+        if let Ok(copy) = fs::metadata(data.join(path)) {
+            inodes.insert(inode, copy.ino());
+        }
+    }
+
+    let mut rewound = String::new();
+    for (kind, inode, length) in lines[..checkpoint].iter().copied().filter_map(parse_event) {
+        let inode = if kind == "untracked-all" { Some(&0) } else { inodes.get(&inode) };
+        if let Some(inode) = inode {
+            rewound.push_str(&format!("{kind} {inode} {length}\n"));
+        }
+    }
+    fs::write(log_path(data), rewound)
+}
+
 /// Returns the path of a data directory's log.
 pub fn log_path(data: &Path) -> PathBuf {
     let mut path = data.as_os_str().to_owned();
@@ -126,16 +164,16 @@ pub fn find_unsynced_name(data: &Path) -> io::Result<Option<String>> {
 }
 
 fn read_log(data: &Path) -> io::Result<SortedMap<u64, Durability>> {
-    match fs::read_to_string(log_path(data)) {
+    match fs::read(log_path(data)) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(SortedMap::new()),
-        log => Ok(replay(&log?)),
+        log => Ok(replay(&String::from_utf8_lossy(&log?))),
     }
 }
 
 /// Returns the durability of each inode after the events in `log`.
 fn replay(log: &str) -> SortedMap<u64, Durability> {
     let mut files = SortedMap::new();
-    for (kind, inode, length) in log.lines().filter_map(parse_record) {
+    for (kind, inode, length) in log.lines().filter_map(parse_event) {
         if kind == "untracked-all" {
             return SortedMap::new();
         }
@@ -154,6 +192,11 @@ fn replay(log: &str) -> SortedMap<u64, Durability> {
         };
     }
     files
+}
+
+/// Parses a record, unless it only describes a checkpoint.
+fn parse_event(line: &str) -> Option<(&str, u64, u64)> {
+    parse_record(line).filter(|(kind, ..)| !matches!(*kind, "checkpoint" | "name"))
 }
 
 fn parse_record(line: &str) -> Option<(&str, u64, u64)> {
@@ -192,9 +235,29 @@ mod tests {
             ("open 7 0\nsync 7 5\nopen 7 0", Some(Prefix(0))),
             ("synchronous 7 0\nopen 7 0", Some(Whole)),
             ("untracked 7 0\nsync 7 5", Some(Unknown)),
+            ("checkpoint 0 0\nname 7 0 log", None),
             ("open 7 0\nuntracked-all 0 0\nopen 7 9", None),
         ] {
             assert_eq!(replay(log).get(&7).copied(), expected, "{log}");
+        }
+    }
+
+    #[test]
+    fn a_power_loss_at_a_checkpoint_ignores_the_later_syncs() {
+        let checkpoint = "checkpoint 0 0\nname 1 0 \nname 7 0 my log\n";
+        let log = format!("open 7 0\n{checkpoint}sync 7 2\n{checkpoint}sync 7 4\n");
+        for (later_checkpoints, expected) in
+            [(Some(0), "ab"), (Some(1), ""), (Some(2), "abcd"), (None, "abcd")]
+        {
+            let scratch = tempfile::tempdir().unwrap();
+            let data = scratch.path().join("n0");
+            fs::create_dir(&data).unwrap();
+            fs::write(data.join("my log"), "abcd").unwrap();
+            fs::write(log_path(&data), &log).unwrap();
+
+            rewind(&data, later_checkpoints).unwrap();
+            PowerLoss::apply(&data).unwrap();
+            assert_eq!(fs::read_to_string(data.join("my log")).unwrap(), expected);
         }
     }
 }

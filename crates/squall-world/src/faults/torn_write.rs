@@ -1,13 +1,30 @@
 //! `torn-write` and `kill-between-writes`: kills that wait until a node writes to its disk.
 //!
 //! A built-in node is killed at its next write. A program completes the step, and its host then
-//! reverts its files to an earlier state (`host/process/torn_write.rs` and `checkpoints.rs`).
+//! reverts its files and its messages to an earlier point (`host/process/step_watcher.rs`).
 
 use serde_json::{Value, json};
 use squall_node::Random;
 
 use super::kill::KILL;
 use super::{Fault, shuffled};
+use crate::host::interruption::Sent;
+
+/// The values of `after` and `sent` that a kill between writes is drawn from. Replacing a file
+/// atomically takes three operations, and a step may do that twice. A harmless message, such as a
+/// leader's broadcast, would hide the step's other crash points if every kill had `sent`.
+const CRASH_POINTS: [(u64, Option<&str>); 10] = [
+    (1, None),
+    (1, Some("first")),
+    (2, None),
+    (2, Some("last")),
+    (3, Some("first")),
+    (3, Some("last")),
+    (4, None),
+    (4, Some("first")),
+    (5, Some("last")),
+    (6, Some("first")),
+];
 
 pub(super) const TORN_WRITE: Fault = Fault {
     name: "torn-write",
@@ -20,16 +37,26 @@ pub(super) const TORN_WRITE: Fault = Fault {
 
 pub(super) const KILL_BETWEEN_WRITES: Fault = Fault {
     name: "kill-between-writes",
-    help: "kills a program between two file operations, and restarts it",
-    words: &["kind", "nodes", "power", "revives", "waits", "after", "operation", "point"],
+    help: "kills a program before one of its file operations, and restarts it",
+    words: &["kind", "nodes", "power", "revives", "waits", "after", "sent", "operation", "point"],
     draw: |random, nodes| {
-        // Replacing a file atomically takes three operations, and a step may do that twice.
-        let after = random.pick(&[1, 1, 2, 2, 3, 3, 4, 4, 5, 6]).copied();
-        json!({ "kind": "one", "nodes": draw_one(random, nodes), "power": false, "after": after })
+        let (after, sent) = *random.pick(&CRASH_POINTS).expect("the table is not empty");
+        let nodes = draw_one(random, nodes);
+        let mut words = json!({ "kind": "one", "nodes": nodes, "power": false, "after": after });
+        if let Some(sent) = sent {
+            words["sent"] = sent.into();
+        }
+        words
     },
-    load: |words, of| match &words["after"] {
-        after if after.is_null() || after.as_u64() > Some(0) => (KILL.load)(words, of),
-        other => Err(format!("\"after\" must be a number of file operations, not {other}")),
+    load: |words, of| {
+        let (after, sent) = (&words["after"], &words["sent"]);
+        if !after.is_null() && after.as_u64().is_none_or(|count| count == 0) {
+            return Err(format!("\"after\" must be a number of file operations, not {after}"));
+        }
+        if !sent.is_null() && sent.as_str().and_then(Sent::from_name).is_none() {
+            return Err(format!("\"sent\" must be \"first\" or \"last\", not {sent}"));
+        }
+        (KILL.load)(words, of)
     },
     ..KILL
 };

@@ -6,6 +6,7 @@
 
 mod clock;
 mod in_process;
+pub(crate) mod interruption;
 mod process;
 
 use std::borrow::Cow;
@@ -20,11 +21,12 @@ use squall_node::{
 };
 
 pub use self::in_process::{DriverHost, Factory, InProcess, is_in_node};
+use self::interruption::{Interruption, InterruptionCause, WriteFaults};
 pub(crate) use self::process::platform;
 pub use self::process::{
-    DATA_RACE, DataSnapshot, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX, LOG_BYTES_MAX, OWN_TIME,
-    ProbeResult, ProcessSpec, SHIM_VARIABLE, SpawnError, SpawnMode, StandaloneError,
-    StandaloneProcess, TurnListener, interrupt_programs_on,
+    CHECKPOINT_BYTES_MAX, DATA_RACE, DataSnapshot, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX,
+    LOG_BYTES_MAX, MARKS_VARIABLE, OWN_TIME, ProbeResult, ProcessSpec, SHIM_VARIABLE, SpawnError,
+    SpawnMode, StandaloneError, StandaloneProcess, TurnListener, interrupt_programs_on,
 };
 use crate::Envelope;
 use crate::faults::Skew;
@@ -109,6 +111,29 @@ pub trait Host {
     fn restore_checkpoint(&mut self, choices: &[usize]) -> Option<usize> {
         let _: &[usize] = choices;
         None
+    }
+
+    /// Lets one of the faults interrupt the step since [`Host::watch_files`] or
+    /// [`Host::start_checkpoints`]. If one does, reverts the files and removes the messages that
+    /// followed the crash from `outputs`; the caller must then kill the node.
+    ///
+    /// By default, this uses [`Host::restore_checkpoint`] and [`Host::tear_write`], and removes all
+    /// messages.
+    fn interrupt_step(
+        &mut self,
+        faults: &WriteFaults,
+        outputs: &mut Vec<Output>,
+    ) -> Option<Interruption> {
+        let choices: Vec<usize> = faults.kills.iter().map(|kill| kill.after).collect();
+        let kill = if choices.is_empty() { None } else { self.restore_checkpoint(&choices) };
+        let cause = match kill {
+            Some(index) => InterruptionCause::KillAfterOperations(index),
+            None if self.tear_write(faults.tear?) => InterruptionCause::TornWrite,
+            None => return None,
+        };
+
+        interruption::discard_messages(outputs, 0);
+        Some(Interruption { later_checkpoints: None, cause })
     }
 
     /// Returns `true` if an actor has input that it has not read yet.

@@ -30,11 +30,12 @@ pub(crate) use self::check::{TIME_MAX_US, check_actor_name};
 /// | 2 | a fault schedule for runs without an interval; built-in nodes that recover faster |
 /// | 3 | clients that can pipeline; the systems' production nodes as built-in nodes |
 /// | 4 | a closer model of Linux; plans of simulated servers record their environment |
+/// | 5 | a crash within a step keeps the messages that preceded it |
 ///
 /// Plans from earlier versions still run, with the same draws and the same clients. With a user's
 /// program they keep their hashes; with a built-in node, the hash changes when the node does.
 /// Earlier runs of simulated servers are compared only by their verdicts.
-pub const GENERATOR: u32 = 4;
+pub const GENERATOR: u32 = 5;
 
 /// The knob that marks the plans of `squall hunt`.
 pub const HUNT_KNOB: &str = "hunt";
@@ -276,6 +277,13 @@ impl Plan {
     #[must_use]
     pub fn number_knob(&self, name: &str) -> Option<u64> {
         self.knobs.get(name).and_then(Value::as_u64)
+    }
+
+    /// Returns `true` if programs mark the place of each file operation among their messages, so
+    /// that a crash within a step keeps the earlier messages. Older plans lose all of them.
+    #[must_use]
+    pub const fn marks_checkpoints(&self) -> bool {
+        self.generator >= 5
     }
 }
 

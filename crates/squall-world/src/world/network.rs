@@ -591,6 +591,7 @@ impl World {
         let watch = self.triggers.is_armed().then(|| {
             WriteWatch::start(&self.triggers, &self.plan, &receiver.name, &mut *self.hosts[host])
         });
+        let watch = watch.flatten();
         if self.hosts[host].step(at, input, &mut self.out) == Progress::Busy
             && self.unflushed.last() != Some(&host)
         {

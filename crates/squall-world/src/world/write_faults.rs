@@ -1,9 +1,12 @@
 //! Interrupts the step in which a program writes, for the faults that wait for that.
 
+use serde_json::Value;
+
 use super::World;
 use super::triggers::Triggers;
-use crate::host::{Host, Output};
-use crate::plan::Plan;
+use crate::host::Host;
+use crate::host::interruption::{CrashPoint, InterruptionCause, Sent, WriteFaults};
+use crate::plan::{EventPlan, Plan};
 
 /// The faults that wait for one node's next write, by their indexes in the plan.
 #[derive(Debug, Default)]
@@ -11,46 +14,72 @@ pub(super) struct WriteWatch {
     torn_write: Option<usize>,
     /// The kills between writes, starting with the latest.
     kills: Vec<usize>,
-    /// The number of file operations that precede each of those.
-    operations: Vec<usize>,
 }
 
 impl WriteWatch {
-    /// Prepares a host for a step of `node`.
+    /// Prepares a host for a step of `node`. Returns `None` if no fault waits for it.
     #[cold]
-    pub(super) fn start(triggers: &Triggers, plan: &Plan, node: &str, host: &mut dyn Host) -> Self {
+    pub(super) fn start(
+        triggers: &Triggers,
+        plan: &Plan,
+        node: &str,
+        host: &mut dyn Host,
+    ) -> Option<Self> {
         let mut watch = Self::default();
         for fault in triggers.armed_for_write(node) {
-            let event = &plan.events[fault];
-            if event.fault().is_some_and(|it| it.needs_file_hooks()) {
-                let after = event.words.get("after").and_then(|it| it.as_u64()?.try_into().ok());
+            if plan.events[fault].fault().is_some_and(|kind| kind.needs_file_hooks()) {
                 watch.kills.insert(0, fault);
-                watch.operations.insert(0, after.unwrap_or(1));
             } else {
                 watch.torn_write.get_or_insert(fault);
             }
         }
-        if watch.torn_write.is_some() {
+
+        let has_torn_write = watch.torn_write.is_some();
+        if has_torn_write {
             host.watch_files();
         }
-        if !watch.kills.is_empty() {
+        // A torn write needs the checkpoints only for their marks.
+        if !watch.kills.is_empty() || has_torn_write && plan.marks_checkpoints() {
             host.start_checkpoints();
         }
-        watch
+        (has_torn_write || !watch.kills.is_empty()).then_some(watch)
     }
 }
 
 impl World {
-    /// Starts one of the faults if the step on trace line `e` suits it. The node then dies before
-    /// it can send anything.
+    /// Starts one of the faults if the step on trace line `e` suits it. Only the messages that the
+    /// node wrote before the crash are then sent.
     #[cold]
     pub(super) fn interrupt_write(&mut self, watch: &WriteWatch, host: usize, key: u64, e: u64) {
         let host = &mut self.hosts[host];
-        let chosen = (!watch.kills.is_empty()).then(|| host.restore_checkpoint(&watch.operations));
-        let fault = chosen.flatten().map(|index| watch.kills[index]);
-        if let Some(fault) = fault.or_else(|| watch.torn_write.filter(|_| host.tear_write(key))) {
-            self.out.list.retain(|output| !matches!(output, Output::Spoken(_)));
-            self.triggers.fire(fault, e);
-        }
+        let events = watch.kills.iter().map(|fault| &self.plan.events[*fault]);
+        let faults = WriteFaults {
+            kills: events.map(|event| crash_point(event, host.has_disk())).collect(),
+            tear: watch.torn_write.map(|_| key),
+        };
+        let Some(interruption) = host.interrupt_step(&faults, &mut self.out.list) else { return };
+
+        let (fault, unused_word) = match interruption.cause {
+            InterruptionCause::KillAfterOperations(index) => (watch.kills[index], "sent"),
+            InterruptionCause::KillAfterMessage(index) => (watch.kills[index], "after"),
+            InterruptionCause::TornWrite => {
+                (watch.torn_write.expect("a write is torn only on request"), "sent")
+            }
+        };
+
+        // The trace shows which of the event's two crash points was reached.
+        let mut words = self.plan.events[fault].words.clone();
+        words.remove(unused_word);
+        self.faults[fault].description = serde_json::to_string(&words).unwrap_or_default().into();
+        self.triggers.fire(fault, e);
+    }
+}
+
+fn crash_point(event: &EventPlan, has_disk: bool) -> CrashPoint {
+    let after = event.words.get("after").and_then(Value::as_u64);
+    CrashPoint {
+        after: after.and_then(|count| count.try_into().ok()).unwrap_or(1),
+        sent: event.words.get("sent").and_then(Value::as_str).and_then(Sent::from_name),
+        loses_power: has_disk && event.words.get("power") == Some(&Value::Bool(true)),
     }
 }

@@ -79,7 +79,8 @@ def respond(method, path, body):
         return 200, {"error": {"code": 7}}
     if BEHAVIOR == "discard-late" and int(body) >= 10**9:
         return 200, {}
-    store(int(body))
+    if BEHAVIOR != "reply-first":
+        store(int(body))
     if BEHAVIOR == "backlog":
         DUE.append(max([time.monotonic(), *DUE[-1:]]) + 0.08)
     return 200, {}
@@ -94,6 +95,9 @@ class Handler(BaseHTTPRequestHandler):
         self.send_header("Location", BEHAVIOR + self.path)
         self.end_headers()
         self.wfile.write(json.dumps(result).encode())
+        if BEHAVIOR == "reply-first" and self.command == "POST":
+            self.connection.shutdown(socket.SHUT_WR)
+            store(int(body))
 
     do_GET = do_POST = serve
 

@@ -77,6 +77,17 @@ fn a_node_is_killed_right_after_a_file_operation() {
 }
 
 #[test]
+fn a_hunt_kills_a_server_between_its_response_and_its_write() {
+    let flags = "--clock virtual --nemesis kill-between-writes --seed 1 --no-shrink --runs";
+    let shell = shell_with_set_servers(1, "unsynced reply-first", "");
+    hunt(&shell, &format!("{flags} 40")).assert_code(1);
+    let log = shell.read("store/latest/node-logs/n1.log");
+    assert!(log.contains("killed after sending a message, and before changing"), "{log}");
+
+    hunt(&shell_with_set_servers(1, "unsynced plain", ""), &format!("{flags} 10")).assert_code(0);
+}
+
+#[test]
 #[ignore = "slow: two runs of two simulated servers"]
 fn a_reset_ends_an_idle_connection_and_a_partition_does_not() {
     for (fault, is_ended) in [("reset", true), ("partition", false)] {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use mlua::{BString, Error, FromLuaMulti, IntoLuaMulti, Lua, Result, Table, Value};
 
-use super::{ProgramHost, SharedHost};
+use super::{ProgramHost, ScriptNeeds, SharedHost};
 use crate::rules::fast_clock::UNSUPPORTED;
 use crate::rules::recovery::Recovery;
 use crate::rules::values::to_lua;
@@ -38,6 +38,7 @@ pub(crate) fn install_globals(lua: &Lua, host: &SharedHost) -> Result<()> {
     define_function(private, "tear", |_, host, ()| {
         Ok(host.recovery.take().is_some_and(|recovery| recovery.tear().unwrap_or(false)))
     })?;
+    define_function(private, "crash", |_, host, name: String| host.crash(&name, false))?;
     define_function(private, "lose_power", |_, host, name: String| host.lose_power(&name))?;
     define_function(private, "unsynced_name", |_, host, name: String| {
         Ok(squall_workbench::sync_log::find_unsynced_name(&host.data_dir(&name)?)?)
@@ -53,7 +54,11 @@ pub(crate) fn install_globals(lua: &Lua, host: &SharedHost) -> Result<()> {
     })?;
     define_function(private, "copy", |lua, host, ()| {
         let pool = host.pool.as_ref().map(|pool| pool.share());
-        let copy = Rc::new(RefCell::new(ProgramHost::new(host.subject.clone(), false, pool)?));
+        let copy = Rc::new(RefCell::new(ProgramHost::new(
+            host.subject.clone(),
+            ScriptNeeds::default(),
+            pool,
+        )?));
         copy.borrow_mut().recorded.clone_from(&host.recorded);
         host.copies.push(Rc::clone(&copy));
         process_functions(lua, &copy)

@@ -6,7 +6,7 @@ mod service;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::thread;
 use std::time::{Duration, Instant};
@@ -16,11 +16,11 @@ use serde_json::Value as Json;
 use squall_commands::debug::listen;
 use squall_commands::test::spawn_cleanup_guard;
 use squall_terminal::stop;
-use squall_workbench::shim::course_hooks;
+use squall_workbench::shim::{course_hooks, is_go_source, is_plain_go_source};
 use squall_workbench::sync_log::{self, PowerLoss};
 use squall_workbench::{SharedLaunchers, process_spec, recorded_process_spec};
 use squall_world::{
-    ClockKind, ProcessPool, ProcessSpec, StandaloneError, StandaloneProcess, TurnListener,
+    ClockKind, Plan, ProcessPool, ProcessSpec, StandaloneError, StandaloneProcess, TurnListener,
 };
 use tempfile::TempDir;
 
@@ -44,6 +44,14 @@ type StartRequest = (String, String, BTreeMap<String, String>, bool);
 
 pub(crate) type SharedHost = Rc<RefCell<ProgramHost>>;
 
+/// The faults of a script for which a node needs hooks.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct ScriptNeeds {
+    pub(super) restarts: bool,
+    /// The node must then log its syncs.
+    pub(super) power_loss: bool,
+}
+
 pub(crate) struct ProgramHost {
     subject: TestedProgram,
     process: Option<StandaloneProcess>,
@@ -58,8 +66,7 @@ pub(crate) struct ProgramHost {
     incarnations: u32,
     /// The further processes of the node that the rule has started.
     copies: Vec<Rc<RefCell<Self>>>,
-    /// Whether the node logs its syncs, so that it can lose power.
-    logs_syncs: bool,
+    needs: ScriptNeeds,
     /// The start-up whose write is to be torn.
     recovery: Option<Recovery>,
     started_at: Instant,
@@ -75,7 +82,7 @@ pub(crate) struct ProgramHost {
 impl ProgramHost {
     pub(super) fn new(
         subject: TestedProgram,
-        logs_syncs: bool,
+        needs: ScriptNeeds,
         pool: Option<ProcessPool>,
     ) -> std::io::Result<Self> {
         let parent = if pool.is_some() { SharedLaunchers::dir() } else { None };
@@ -94,7 +101,7 @@ impl ProgramHost {
             pool,
             incarnations: 0,
             copies: Vec::new(),
-            logs_syncs,
+            needs,
             recovery: None,
             started_at: Instant::now(),
             downtime: Duration::ZERO,
@@ -158,7 +165,10 @@ impl ProgramHost {
         let mut spec = match &self.subject {
             TestedProgram::Node(plan) => {
                 let mut plan = plan.as_ref().clone();
-                if self.recovery.is_some() || self.logs_syncs {
+                if self.recovery.is_some()
+                    || self.needs.power_loss
+                    || self.may_save_after_sending(&plan)
+                {
                     plan.knobs.insert("file_hooks".to_owned(), true.into());
                 }
                 let spec = match &self.recorded {
@@ -248,7 +258,7 @@ impl ProgramHost {
     fn add_hooks(&self, spec: &mut ProcessSpec) -> Result<()> {
         if let Some(clock) = self.fast_clock() {
             spec.env.push(clock.borrow_mut().record_start());
-        } else if self.logs_syncs && self.service.is_none() {
+        } else if self.needs.power_loss && self.service.is_none() {
             spec.env.push((sync_log::VARIABLE.into(), sync_log::log_path(&spec.data).into()));
         } else {
             return Ok(());
@@ -277,9 +287,35 @@ impl ProgramHost {
         self.fast_clock().is_some_and(|clock| clock.borrow().has_failed())
     }
 
+    /// Returns whether a kill could come between the node's message and a later file operation. Go's
+    /// library holds its messages until the end of the turn, and the hooks would cost another build.
+    fn may_save_after_sending(&self, plan: &Plan) -> bool {
+        let program = plan.knobs.get("bin").and_then(Json::as_str).map(Path::new);
+        let has_go_library = |path: &Path| is_go_source(path) && !is_plain_go_source(path);
+        self.needs.restarts && !program.is_some_and(has_go_library)
+    }
+
+    /// Kills the node at the worst moment: right after its last message, if that was only just sent.
+    fn crash(&mut self, name: &str, loses_power: bool) -> Result<()> {
+        self.downtime = self.now();
+        let process = self.process.take();
+        let later_checkpoints =
+            process.and_then(|process| process.crash_after_last_message(loses_power));
+        self.kill();
+
+        if later_checkpoints.is_some() {
+            sync_log::rewind(&self.data_dir(name)?, later_checkpoints)?;
+            let note =
+                format!("{name} had sent its last message, but not finished its file operations");
+            self.record_step(String::new(), &note);
+            self.transcript.highlight();
+        }
+        Ok(())
+    }
+
     /// Kills the node and discards its unsynced writes. Returns why some may have survived.
     fn lose_power(&mut self, name: &str) -> Result<Option<String>> {
-        self.kill();
+        self.crash(name, true)?;
         let loss = PowerLoss::apply(&self.data_dir(name)?)?;
         for note in loss.notes() {
             self.record_step(String::new(), &note);

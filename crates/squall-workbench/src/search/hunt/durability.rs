@@ -1,13 +1,18 @@
-//! Decides whether the kills of a hunt also discard a program's unsynced writes.
+//! Decides whether the kills of a hunt also discard a program's unsynced writes, and finds the writes
+//! that they cannot interrupt.
 
+use std::fs;
+use std::path::Path;
 use std::sync::Arc;
 
-use squall_world::{Bounds, End, World};
+use squall_world::{Bounds, CHECKPOINT_BYTES_MAX, End, World};
 
 use super::Hunt;
 use crate::plan::RunError;
 use crate::plan::knobs::SYNC_LOG_KNOB;
+use crate::run::programs::process_spec;
 use crate::run::runner::is_debug_log;
+use crate::run::shim::layer;
 use crate::run::sync_log::{self, PowerLoss};
 
 /// How programs treat their files in a run without faults.
@@ -39,11 +44,19 @@ impl Hunt {
         self.sync_usage == SyncUsage::Synced || self.settings.loses_power()
     }
 
-    /// Performs a run without faults, in which the programs log their syncs.
-    pub(super) fn observe_syncs(&self) -> Result<SyncUsage, RunError> {
+    /// Returns which of the programs' writes a kill cannot interrupt, as the end of a sentence about
+    /// kills, if a run without faults has shown any.
+    #[must_use]
+    pub fn hidden_writes(&self) -> Option<&str> {
+        self.hidden_writes.as_deref()
+    }
+
+    /// Performs a run without faults, in which the programs log their syncs. Returns how they sync,
+    /// and the result of [`Self::hidden_writes`].
+    pub(super) fn observe_files(&self) -> Result<(SyncUsage, Option<String>), RunError> {
         let has_hooks = self.faults.iter().any(|fault| fault.needs_file_hooks());
-        if self.fixed.faults || self.fixed.short_runs || !has_hooks {
-            return Ok(SyncUsage::Unknown);
+        if !has_hooks || !self.settings.has_program() || !self.uses_virtual_time() {
+            return Ok((SyncUsage::Unknown, None));
         }
 
         let mut plan = self.calibration_plan();
@@ -51,25 +64,64 @@ impl Hunt {
         let plan = Arc::new(plan);
         let runner = self.lease_runner();
         let report = runner.run(&plan, Bounds::WORKBENCH, World::run)?;
-        let Some(dir) = runner.pool_dir() else { return Ok(SyncUsage::Unknown) };
-        if report.end != End::Done || !report.exits.is_empty() {
-            return Ok(SyncUsage::Unknown);
-        }
+        let is_complete = report.end == End::Done && report.exits.is_empty();
+        let Some(dir) = runner.pool_dir().filter(|_| is_complete) else {
+            return Ok((SyncUsage::Unknown, None));
+        };
 
+        let mut is_tracked = true;
         let mut has_syncs = false;
         let mut unsynced = Vec::new();
-        let directories = plan.nodes.iter().map(|node| dir.join("data").join(node));
-        for data in directories.filter(|data| data.is_dir()) {
-            match PowerLoss::apply(&data) {
-                Ok(loss) if loss.gap().is_none() => unsynced.extend(loss.truncated_files()),
-                _ => return Ok(SyncUsage::Unknown),
+        let mut hidden_writes = None;
+        for node in &plan.nodes {
+            let data = dir.join("data").join(node);
+            if !data.is_dir() {
+                continue;
             }
+            hidden_writes = hidden_writes.or_else(|| checkpoint_obstacle(&data));
             has_syncs |= sync_log::has_own_syncs(&data);
+
+            let Ok(loss) = PowerLoss::apply(&data) else { return Ok((SyncUsage::Unknown, None)) };
+            unsynced.extend(loss.truncated_files());
+            let Some(file) = loss.untracked_file() else { continue };
+            is_tracked = false;
+
+            // The system-call layer sees every write, although it logs no sync.
+            if !process_spec(&plan, node, dir.as_ref())?.is_some_and(|spec| layer::runs(&spec)) {
+                let text =
+                    format!("may miss the writes to {file}, which can bypass squall's hooks");
+                hidden_writes.get_or_insert(text);
+            }
         }
 
-        Ok(match unsynced.into_iter().find(|name| !is_debug_log(name)) {
+        let adds_power_loss = is_tracked && !self.fixed.faults && !self.fixed.short_runs;
+        let usage = match unsynced.into_iter().find(|name| !is_debug_log(name)) {
+            _ if !adds_power_loss => SyncUsage::Unknown,
             Some(name) if !has_syncs => SyncUsage::NeverSynced(name),
             _ => SyncUsage::Synced,
-        })
+        };
+        Ok((usage, hidden_writes))
     }
+}
+
+/// Returns why a data directory gets no checkpoints, as the end of a sentence about kills.
+fn checkpoint_obstacle(data: &Path) -> Option<String> {
+    let mut bytes = 0;
+    let mut directories = vec![data.to_owned()];
+    while let Some(directory) = directories.pop() {
+        for entry in fs::read_dir(directory).ok()?.flatten() {
+            let metadata = entry.metadata().ok()?;
+            if metadata.is_dir() {
+                directories.push(entry.path());
+            } else if metadata.is_file() {
+                bytes += metadata.len();
+            } else {
+                return Some("cannot interrupt a step, since the data has a link or a pipe".into());
+            }
+        }
+    }
+
+    let limit = CHECKPOINT_BYTES_MAX >> 20;
+    (bytes > CHECKPOINT_BYTES_MAX as u64)
+        .then(|| format!("cannot interrupt a step once the data exceeds {limit} MiB"))
 }

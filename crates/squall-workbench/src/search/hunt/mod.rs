@@ -105,6 +105,7 @@ pub struct Hunt {
     idle_guide: Mutex<Option<Guide>>,
     stores_data: bool,
     sync_usage: SyncUsage,
+    hidden_writes: Option<String>,
     uses_services: bool,
     /// The files in the nodes' data directories that were taken for debug logs.
     ignored_files: Vec<String>,
@@ -207,6 +208,7 @@ impl Hunt {
         let mut hunt = Self {
             stores_data: settings.is_built_in(),
             sync_usage: SyncUsage::Unknown,
+            hidden_writes: None,
             uses_services: false,
             ignored_files: Vec::new(),
             settings,
@@ -233,7 +235,7 @@ impl Hunt {
         plan.nodes
             .iter()
             .try_for_each(|node| process_spec(&plan, node, Path::new("")).map(drop))?;
-        hunt.sync_usage = hunt.observe_syncs()?;
+        (hunt.sync_usage, hunt.hidden_writes) = hunt.observe_files()?;
         Ok(hunt)
     }
 

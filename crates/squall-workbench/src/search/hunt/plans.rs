@@ -16,7 +16,7 @@ use super::strategy::Strategy;
 use crate::plan::generate::{Clock, TrafficSummary, plan_with_traffic};
 use crate::plan::knobs::{FILE_HOOKS_KNOB, HASH_SEED_KNOB, PROGRESS_KNOB, SYNC_LOG_KNOB};
 use crate::plan::manual::ASKS;
-use crate::plan::server_faults::POWER;
+use crate::plan::server_faults::{KILL_BETWEEN_WRITES, POWER};
 use crate::plan::settings::{NodeChoice, Settings};
 use crate::plan::workloads::descriptor;
 use crate::run::{services, shim};
@@ -165,7 +165,8 @@ fn settings_for_size(scope: &RunScope<'_>, size: usize, clients_factor: u64) -> 
 
 fn generate_plan(hunt: &Hunt, settings: &Settings, seed: u64, traffic: &TrafficSummary) -> Plan {
     let mut plan = plan_with_traffic(settings, seed, hunt.clock, traffic);
-    let has_hooks = settings.has_program() && hunt.faults.iter().any(|it| it.needs_file_hooks());
+    let has_hooks =
+        settings.has_program() && hunt.faults.iter().any(|fault| fault.waits_for_write());
     let switches = [HUNT_KNOB].iter().chain(node_profile(settings).hunt_knobs);
     for knob in switches.chain(has_hooks.then_some(&FILE_HOOKS_KNOB)) {
         plan.knobs.insert((*knob).to_owned(), true.into());
@@ -188,7 +189,8 @@ fn add_power_loss(plan: &mut Plan) {
     }
 
     plan.knobs.insert(POWER.to_owned(), true.into());
-    for kill in plan.events.iter_mut().filter(|event| event.what == "kill") {
+    let is_kill = |what: &str| ["kill", KILL_BETWEEN_WRITES].contains(&what);
+    for kill in plan.events.iter_mut().filter(|event| is_kill(&event.what)) {
         kill.words.insert(POWER.to_owned(), true.into());
     }
 }

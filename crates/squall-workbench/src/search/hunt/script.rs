@@ -71,13 +71,20 @@ pub(super) enum Action {
     InterruptWrite {
         node: usize,
         fault: &'static str,
-        after: Option<u64>,
+        point: Option<CrashPoint>,
     },
     Drop(MessageRef),
     DeliverLate(MessageRef),
     /// An action was removed, but its waits remain.
     Skip,
     Finish,
+}
+
+/// The keys `after` and `sent` of a kill between writes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct CrashPoint {
+    pub(super) after: u64,
+    pub(super) sent: Option<Arc<str>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -290,8 +297,8 @@ impl<'d, 's> ScriptPlayer<'d, 's> {
             Action::Stop(stop) => {
                 self.director.stop_node(stop.map(|(node, how)| (self.node_mapping[node], how)));
             }
-            Action::InterruptWrite { node, fault, after } => {
-                self.director.interrupt_write(self.node_mapping[*node], fault, *after);
+            Action::InterruptWrite { node, fault, point } => {
+                self.director.interrupt_write(self.node_mapping[*node], fault, point.clone());
             }
             Action::Drop(reference) => {
                 if let Some((index, MessageState::InFlight)) = self.find_message(reference) {

@@ -170,6 +170,14 @@ impl<'h> Episode<'h> {
         self.draw_parameters(kind);
     }
 
+    /// Aims the kill between writes that was added last at a named crash point.
+    pub(super) fn set_crash_point(&mut self, point: &str) {
+        if let Some(event) = self.plan.events.last_mut() {
+            event.words.remove("sent");
+        }
+        self.set("point", point.into());
+    }
+
     fn draw_parameters(&mut self, kind: &str) {
         if kind == STALL_FAULT {
             let point = json!(self.random.pick(&STALL_POINTS));
@@ -181,6 +189,12 @@ impl<'h> Episode<'h> {
         } else if kind == KILL_BETWEEN_WRITES {
             let loses_power = self.hunt.has_fault(POWER) && self.one_in(2);
             self.set("power", loses_power.into());
+
+            // A power loss during the next sync already exposes a message that precedes its write.
+            let follows_message = Random::new(self.plan.seed ^ self.now_us).below(3) == 0;
+            if follows_message && !loses_power {
+                self.set("sent", "first".into());
+            }
         } else if kind == TORN_WRITE {
             let writes = Random::new(self.plan.seed ^ self.now_us).pick(&TORN_WRITES).copied();
             self.set("after", writes.into());

@@ -259,7 +259,7 @@ impl<'h> Episode<'h> {
     pub(super) fn crash_at(&mut self, point: &Signal, start_us: u64, tries: u64) {
         self.now_us = start_us;
         self.add(KILL_BETWEEN_WRITES, &[self.plan.nodes[point.node].clone()], CRASH_US);
-        self.set("point", json!(point.text));
+        self.set_crash_point(&point.text);
         // A kill keeps all changes, so it has only one outcome. A power loss has many.
         let period = if point.exposure > 1 { 3 } else { 2 };
         let kills = self.hunt.has_fault(KILL_BETWEEN_WRITES) && (tries + 1).is_multiple_of(period);

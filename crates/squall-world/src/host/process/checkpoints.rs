@@ -1,9 +1,13 @@
-//! Kills between two file operations, for programs, whose files are real.
+//! The states that a program's files go through within one step.
 //!
 //! While the directory `DATA.checkpoints` exists, a hook in the program copies the data directory
 //! into it before each file operation, as `0`, `1` and so on. The host creates that directory for
-//! one step, and then puts one of the copies in place of the data. Each copy is a state that the
+//! one step, and may then put one of the copies in place of the data. Each copy is a state that the
 //! program really went through, so a correct program can recover from it.
+//!
+//! If [`MARKS_VARIABLE`] is set, the hook also writes a [mark](MARK) to the standard output after
+//! each copy. It bypasses the program's buffers, so exactly the messages that have left the
+//! process precede it. A program that has written half a line continues that line after the mark.
 
 use std::fs;
 use std::io;
@@ -11,11 +15,17 @@ use std::path::{Path, PathBuf};
 
 use squall_collections::SortedMap;
 
-/// The size of a data directory from which it is no longer copied.
-const BYTES_MAX: usize = 1 << 20;
+use super::protocol::TIMER_SERVICE;
+
+/// The environment variable that makes the hooks and the system-call layer write marks.
+pub const MARKS_VARIABLE: &str = "SQUALL_CHECKPOINT_MARKS";
+/// The size of a data directory above which it is no longer copied.
+pub const CHECKPOINT_BYTES_MAX: usize = 1 << 20;
+/// The line of a mark, without its newline.
+const MARK: &[u8] = br#"{"src":"","dest":"timer","body":{"type":"checkpoint"}}"#;
 
 /// The contents of all files by relative path, and `None` for each directory.
-type Files = SortedMap<PathBuf, Option<Vec<u8>>>;
+pub(super) type Files = SortedMap<PathBuf, Option<Vec<u8>>>;
 
 /// The checkpoints of one node.
 #[derive(Debug, Default)]
@@ -24,38 +34,68 @@ pub(super) struct Checkpoints {
     is_too_large: bool,
 }
 
+/// The copies that one step has made. Dropping this value removes them.
+#[derive(Debug)]
+pub(super) struct Copies {
+    directory: PathBuf,
+    count: usize,
+    /// The files after the step.
+    last: Files,
+}
+
 impl Checkpoints {
     pub(super) fn start(&mut self, data: &Path) {
         self.is_active = !self.is_too_large && fs::create_dir(directory(data)).is_ok();
     }
 
-    /// See [`Host::restore_checkpoint`](crate::Host::restore_checkpoint).
-    pub(super) fn restore(&mut self, data: &Path, choices: &[usize]) -> Option<usize> {
+    /// Ends a step. Returns its copies, unless it made none or they are incomplete.
+    pub(super) fn finish(&mut self, data: &Path) -> Option<Copies> {
         // Most steps have no file operation.
         if !std::mem::take(&mut self.is_active) || fs::remove_dir(directory(data)).is_ok() {
             return None;
         }
-        let states = self.read_states(data, choices).unwrap_or_default();
-        fs::remove_dir_all(directory(data)).ok();
-        let chosen = choices.iter().position(|operations| *operations < states.len())?;
-        replace_files(data, &states[choices[chosen]]).ok().map(|()| chosen)
+
+        let mut copies = Copies { directory: directory(data), count: 0, last: Files::new() };
+        while copies.path(copies.count).is_dir() {
+            copies.count += 1;
+        }
+        copies.last = read_files(data).ok()?;
+        let bytes: usize = copies.last.values().flatten().map(Vec::len).sum();
+        self.is_too_large = bytes > CHECKPOINT_BYTES_MAX;
+        Some(copies)
+    }
+}
+
+impl Copies {
+    pub(super) const fn count(&self) -> usize {
+        self.count
     }
 
-    /// Returns the state before each operation that changed anything, unless there are too few.
-    fn read_states(&mut self, data: &Path, choices: &[usize]) -> io::Result<Vec<Files>> {
-        let copies = (0..).map(|number| directory(data).join(number.to_string()));
-        let mut copies: Vec<PathBuf> = copies.take_while(|copy| copy.is_dir()).collect();
-        let last = read_files(data)?;
-        self.is_too_large = last.values().flatten().map(Vec::len).sum::<usize>() > BYTES_MAX;
-        if choices.iter().all(|operations| *operations >= copies.len()) {
-            copies.clear();
-        }
-        let mut states = copies.iter().map(|it| read_files(it)).collect::<io::Result<Vec<_>>>()?;
-        states.push(last);
-        states.dedup();
-        states.pop();
-        Ok(states)
+    /// Returns the state at each checkpoint, followed by the state after the step.
+    pub(super) fn read_states(&self) -> io::Result<Vec<Files>> {
+        let copies = (0..self.count).map(|number| read_files(&self.path(number)));
+        copies.chain([Ok(self.last.clone())]).collect()
     }
+
+    fn path(&self, number: usize) -> PathBuf {
+        self.directory.join(number.to_string())
+    }
+}
+
+impl Drop for Copies {
+    fn drop(&mut self) {
+        fs::remove_dir_all(&self.directory).ok();
+    }
+}
+
+/// Returns `true` for the message of a mark.
+pub(super) fn is_mark(name: &str, dest: &str) -> bool {
+    name == "checkpoint" && dest == TIMER_SERVICE
+}
+
+/// If a line ends with a mark, returns the part of the program's own line before it, and the mark.
+pub(super) fn split_at_mark(line: &[u8]) -> Option<(&[u8], &[u8])> {
+    Some((line.strip_suffix(MARK)?, MARK))
 }
 
 fn directory(data: &Path) -> PathBuf {
@@ -85,7 +125,7 @@ fn read_files(root: &Path) -> io::Result<Files> {
 }
 
 /// Replaces the contents of `root`, which stays in place as the program's working directory.
-fn replace_files(root: &Path, files: &Files) -> io::Result<()> {
+pub(super) fn replace_files(root: &Path, files: &Files) -> io::Result<()> {
     for entry in fs::read_dir(root)? {
         let path = entry?.path();
         fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path))?;
@@ -94,40 +134,4 @@ fn replace_files(root: &Path, files: &Files) -> io::Result<()> {
         Some(content) => fs::write(root.join(path), content),
         None => fs::create_dir(root.join(path)),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the file `log` after a step in which it went through `states`, if that was reverted.
-    fn restore(states: &[&str], operations: usize) -> Option<String> {
-        let scratch = tempfile::tempdir().unwrap();
-        let (data, mut checkpoints) = (scratch.path().join("n0"), Checkpoints::default());
-        checkpoints.start(&data);
-        for (number, state) in states.iter().enumerate() {
-            let is_last = number + 1 == states.len();
-            let dir =
-                if is_last { data.clone() } else { directory(&data).join(number.to_string()) };
-            fs::create_dir_all(dir.join("sub")).unwrap();
-            fs::write(dir.join("sub/log"), state).unwrap();
-        }
-        let is_restored = checkpoints.restore(&data, &[9, operations]) == Some(1);
-        assert!(!directory(&data).exists());
-        is_restored.then(|| fs::read_to_string(data.join("sub/log")).unwrap())
-    }
-
-    #[test]
-    fn only_operations_that_change_a_file_count() {
-        let states = ["old", "old", "", "", "n", "new", "new"];
-        assert_eq!(restore(&states, 1).as_deref(), Some(""));
-        assert_eq!(restore(&states, 2).as_deref(), Some("n"));
-        assert_eq!(restore(&states, 3), None);
-    }
-
-    #[test]
-    fn a_step_with_at_most_one_operation_completes() {
-        assert_eq!(restore(&["old"], 1), None);
-        assert_eq!(restore(&["old", "new"], 1), None);
-    }
 }

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 
 use super::budget::Reservation;
+use super::checkpoints::split_at_mark;
 
 /// Maximum length of a stdout line. A longer line is reported and skipped.
 pub const LINE_BYTES_MAX: usize = 16 << 20;
@@ -54,13 +55,12 @@ impl LineSplitter {
             if std::mem::take(&mut self.is_skipped) {
                 continue;
             }
-            if self.partial.is_empty() {
+            if self.partial.is_empty() && split_at_mark(line).is_none() {
                 each(SplitLine::Line(line), self.count);
                 continue;
             }
             if self.buffer_partial(line, each) {
-                each(SplitLine::Line(&self.partial), self.count);
-                self.discard_partial();
+                self.finish_partial(each);
             }
             self.is_skipped = false;
         }
@@ -69,6 +69,20 @@ impl LineSplitter {
             self.buffer_partial(chunk, each);
             self.count -= 1;
         }
+    }
+
+    /// Passes on the buffered line. A checkpoint's mark does not end the program's own line, and
+    /// does not count as one.
+    fn finish_partial(&mut self, each: &mut dyn FnMut(SplitLine<'_>, u64)) {
+        let Some((start, mark)) = split_at_mark(&self.partial) else {
+            each(SplitLine::Line(&self.partial), self.count);
+            return self.discard_partial();
+        };
+
+        each(SplitLine::Line(mark), self.count);
+        self.count -= 1;
+        self.share.release(mark.len());
+        self.partial.truncate(start.len());
     }
 
     /// Buffers part of a line. Returns `false` if the line no longer fits.

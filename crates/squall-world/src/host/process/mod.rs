@@ -22,6 +22,7 @@ mod shim;
 mod standalone;
 mod start;
 mod stdout_parser;
+mod step_watcher;
 mod torn_write;
 mod turn_host;
 
@@ -43,6 +44,7 @@ use squall_node::ActorId;
 
 use crate::clock::LoopWaker;
 
+pub use self::checkpoints::{CHECKPOINT_BYTES_MAX, MARKS_VARIABLE};
 pub use self::findings::OWN_TIME;
 pub use self::interrupt::interrupt_programs_on;
 pub use self::lines::LINE_BYTES_MAX;

@@ -3,6 +3,7 @@
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io;
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::Deserialize;
@@ -11,9 +12,11 @@ use serde_json::{Value, json};
 use squall_collections::SortedMap;
 use squall_node::{EventNo, Instant, Lineage, Moment, Random};
 
+use super::checkpoints::{self, Checkpoints};
 use super::platform::{Guard, LineChannel, ProcessPool};
 use super::program_clock::wall_offset_field;
 use super::protocol::{TIMER_SERVICE, TURN_MESSAGE};
+use super::step_watcher::Step;
 use super::{ProcessSpec, TurnListener, now};
 use crate::clock::VIRTUAL_EPOCH_NS;
 
@@ -21,6 +24,10 @@ use crate::clock::VIRTUAL_EPOCH_NS;
 const TURN_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum number of lines that are read ahead, and of messages in one turn.
 pub(super) const LINES_MAX: usize = 100_000;
+
+/// The number of turns of an incarnation that a crash can interrupt. Later ones make no checkpoints,
+/// because each is a copy of all files.
+const WATCHED_TURNS_MAX: u64 = 256;
 
 type Listener = Option<Box<dyn TurnListener>>;
 
@@ -31,6 +38,17 @@ pub struct StandaloneProcess {
     /// The messages of past turns that the caller has not taken yet.
     unread: VecDeque<Value>,
     time: TimeSource,
+    /// Present if the program marks its checkpoints.
+    watch: Option<TurnWatch>,
+}
+
+/// The file operations of a program's latest turn.
+#[derive(Debug)]
+struct TurnWatch {
+    data: PathBuf,
+    checkpoints: Checkpoints,
+    /// The turn's time and its number of messages, unless it made no checkpoint.
+    latest: Option<(Step, Duration, usize)>,
 }
 
 /// The reason why a program can no longer be used.
@@ -135,7 +153,28 @@ impl StandaloneProcess {
             })),
             false => TimeSource::Real(now(), begun),
         };
-        Ok(Self { channel, unread: VecDeque::new(), time })
+        let has_marks = spec.env.iter().any(|(name, _)| name == checkpoints::MARKS_VARIABLE);
+        let watch = has_marks.then(|| TurnWatch {
+            data: spec.data.clone(),
+            checkpoints: Checkpoints::default(),
+            latest: None,
+        });
+        Ok(Self { channel, unread: VecDeque::new(), time, watch })
+    }
+
+    /// Kills the program right after its last message, if no time has passed since then. That undoes
+    /// any file operations which followed the message, or any syncs too if it `loses_power`.
+    ///
+    /// Returns the number of checkpoints after the restored one, if the files were reverted.
+    #[must_use]
+    pub fn crash_after_last_message(self, loses_power: bool) -> Option<usize> {
+        let now = self.now();
+        drop(self.channel);
+
+        let TurnWatch { data, latest, .. } = self.watch?;
+        let (step, _, messages) = latest.filter(|(_, time, count)| *time == now && *count > 0)?;
+        let checkpoint = step.after_messages(messages, loses_power)?;
+        step.restore(&data, checkpoint).then(|| step.later_checkpoints(checkpoint))?
     }
 
     /// Returns the caller's time.
@@ -258,11 +297,51 @@ impl StandaloneProcess {
             line.push_str(&wall_offset_field(time.wall_offset_ms));
         }
         time.lines_sent += 1;
+
+        // The first turn overlaps with the program's start, so its checkpoints would vary.
+        if let Some(watch) = &mut self.watch {
+            watch.latest = None;
+            if (2..=WATCHED_TURNS_MAX).contains(&time.lines_sent) {
+                watch.checkpoints.start(&watch.data);
+            }
+        }
+
         self.channel.write_line(line + "}\n");
+        let mut sent_before_marks = Vec::new();
+        let first = self.unread.len();
+        let responses = self.collect_turn(listener, &mut sent_before_marks);
+
+        let now = self.now();
+        if let Some(watch) = &mut self.watch
+            && let Some(copies) = watch.checkpoints.finish(&watch.data)
+        {
+            let step = Step::new(copies, sent_before_marks);
+            watch.latest = Some((step, now, self.unread.len() - first));
+        }
+        responses
+    }
+
+    /// Reads the output of a turn. Returns the responses of the `timer` service.
+    fn collect_turn(
+        &mut self,
+        listener: &mut Listener,
+        sent_before_marks: &mut Vec<usize>,
+    ) -> Result<Vec<Value>, StandaloneError> {
+        let first = self.unread.len();
         let mut responses = Vec::new();
+        let mut unfinished = Vec::new();
         while self.unread.len() < LINES_MAX {
             let hangs = || StandaloneError::Failed("it is stuck in a handler".to_owned());
-            let output = self.channel.read_line(TURN_TIMEOUT)?.ok_or_else(hangs)?;
+            let mut output = self.channel.read_line(TURN_TIMEOUT)?.ok_or_else(hangs)?;
+
+            // A mark may interrupt a line.
+            if let Some((start, _)) = checkpoints::split_at_mark(output.trim_ascii_end()) {
+                unfinished.extend_from_slice(start);
+                sent_before_marks.push(self.unread.len() - first);
+                continue;
+            }
+            output.splice(..0, unfinished.drain(..));
+
             if let Some(listener) = listener {
                 if listener.has_given_up() {
                     return Err(hangs());

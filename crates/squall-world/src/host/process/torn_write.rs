@@ -12,6 +12,8 @@ use std::time::SystemTime;
 
 use squall_node::{mix, scale};
 
+use super::checkpoints::Files;
+
 /// Size and entry count of a directory above which its writes are not torn.
 const BYTES_MAX: u64 = 16 << 20;
 const ENTRIES_MAX: usize = 4_096;
@@ -60,6 +62,15 @@ impl DirSnapshot {
             File::open(&entry.path)?.set_modified(UNTOUCHED_MTIME)?;
         }
         Ok(Self(entries))
+    }
+
+    /// Returns the recorded entries below `root`.
+    pub(super) fn files(&self, root: &Path) -> Files {
+        let relative = |entry: &Entry| {
+            let path = entry.path.strip_prefix(root).ok().filter(|_| entry.path != root)?;
+            Some((path.to_owned(), entry.content.clone()))
+        };
+        self.0.iter().filter_map(relative).collect()
     }
 
     /// Tears the step's write. Returns whether there was one that can be torn.

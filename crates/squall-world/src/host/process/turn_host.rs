@@ -3,16 +3,17 @@
 
 use squall_node::{ActorId, Instant, Moment};
 
+use super::ProcessSpec;
 use super::budget::MemoryBudgets;
-use super::checkpoints::Checkpoints;
 use super::interrupt::is_interrupted;
 use super::lines::{LINE_BYTES_MAX, LineSplitter, SplitLine};
 use super::log::{Log, Stderr};
 use super::program_clock::ProgramClock;
 use super::protocol::{EndOfTurn, TURN_MESSAGES_MAX, encode_input, is_end_of_turn, start_record};
 use super::stdout_parser::{NodeInfo, StdoutParser};
-use super::{ProcessSpec, torn_write};
+use super::step_watcher::StepWatcher;
 use crate::faults::Skew;
+use crate::host::interruption::{Interruption, WriteFaults};
 use crate::host::{Host, HostInput, LifecycleChange, Output, Outputs, Progress};
 
 /// The start of the lines that a transport may use for a protocol of its own.
@@ -64,9 +65,7 @@ pub(super) struct TurnHost<T: Transport> {
     pub(super) input_log: Option<Log>,
     clock: ProgramClock,
     incarnation: Option<Incarnation>,
-    /// The node's files before a step whose write is to be torn.
-    files: Option<torn_write::DirSnapshot>,
-    checkpoints: Checkpoints,
+    watcher: StepWatcher,
     line: Vec<u8>,
 }
 
@@ -92,8 +91,7 @@ impl<T: Transport> TurnHost<T> {
             log,
             input_log: None,
             incarnation: None,
-            files: None,
-            checkpoints: Checkpoints::default(),
+            watcher: StepWatcher::default(),
             line: Vec::new(),
         }
     }
@@ -242,19 +240,27 @@ impl<T: Transport> Host for TurnHost<T> {
     }
 
     fn watch_files(&mut self) {
-        self.files = torn_write::DirSnapshot::take(&self.spec.data).ok();
+        self.watcher.watch_files(&self.spec.data);
     }
 
     fn tear_write(&mut self, key: u64) -> bool {
-        self.files.take().is_some_and(|files| files.tear_write(key).unwrap_or(false))
+        self.watcher.tear_write(key)
     }
 
     fn start_checkpoints(&mut self) {
-        self.checkpoints.start(&self.spec.data);
+        self.watcher.start_checkpoints(&self.spec.data);
     }
 
     fn restore_checkpoint(&mut self, choices: &[usize]) -> Option<usize> {
-        self.checkpoints.restore(&self.spec.data, choices)
+        self.watcher.restore_checkpoint(&self.spec.data, choices)
+    }
+
+    fn interrupt_step(
+        &mut self,
+        faults: &WriteFaults,
+        outputs: &mut Vec<Output>,
+    ) -> Option<Interruption> {
+        self.watcher.interrupt(&self.spec.data, faults, outputs)
     }
 
     fn has_clock(&self) -> bool {

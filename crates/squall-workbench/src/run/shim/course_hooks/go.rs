@@ -3,6 +3,7 @@
 use std::fs;
 use std::path::Path;
 
+use super::super::file_hooks::GO_MARKS_FILE;
 use super::super::go::Files;
 
 /// A source file, a text that occurs in it, and the replacement.
@@ -56,6 +57,7 @@ pub(crate) fn add_sync_hooks(source: &Path, module: &Path, files: &mut Files) ->
         os = os.replace("= \"open\"", "= \"untracked\"");
     }
     files.insert("os/squall_syncs.go", os);
+    files.entry(GO_MARKS_FILE.0).or_insert_with(|| GO_MARKS_FILE.1.to_owned());
     files.insert("syscall/squall_syncs.go", include_str!("syncs_syscall.go").to_owned());
     Some(())
 }

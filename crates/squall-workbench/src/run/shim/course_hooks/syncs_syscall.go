@@ -28,16 +28,10 @@ func SquallRecord(kind string, fd int) {
 		return
 	}
 	if format := status.Mode & S_IFMT; format == S_IFREG || format == S_IFDIR {
+		if kind == "sync" && SquallBeforeSync != nil {
+			SquallBeforeSync()
+		}
 		numbers := SquallDecimal(status.Ino) + " " + SquallDecimal(uint64(status.Size))
 		_, _ = Write(squallSyncLog, []byte(kind+" "+numbers+"\n"))
 	}
-}
-
-// SquallDecimal formats a number. Neither this package nor os can import strconv.
-func SquallDecimal(number uint64) string {
-	digit := string(rune('0' + number%10))
-	if number < 10 {
-		return digit
-	}
-	return SquallDecimal(number/10) + digit
 }

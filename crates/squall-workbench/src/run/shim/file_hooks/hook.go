@@ -10,6 +10,12 @@ const squallCopiesMax = 32
 
 var squallData, _ = syscall.Getenv("SQUALL_DATA")
 
+func init() {
+	if syscall.SquallMarksCheckpoints() {
+		syscall.SquallBeforeSync = squallCheckpoint
+	}
+}
+
 func squallCheckpoint() {
 	copies := squallData + ".checkpoints"
 	names, err := squallList(copies)
@@ -19,8 +25,20 @@ func squallCheckpoint() {
 		if len(names) >= 10 {
 			number = string(rune('0'+len(names)/10)) + number
 		}
-		_ = syscall.Rename(copies+"/partial", copies+"/"+number)
+		if syscall.Rename(copies+"/partial", copies+"/"+number) == nil && syscall.SquallMarksCheckpoints() {
+			syscall.SquallMark(squallNames(squallData))
+		}
 	}
+}
+
+// squallNames returns the records about an entry and everything below it.
+func squallNames(path string) string {
+	records := syscall.SquallName(squallData, path)
+	names, _ := squallList(path)
+	for _, name := range names {
+		records += squallNames(path + "/" + name)
+	}
+	return records
 }
 
 func squallList(path string) (names []string, err error) {

@@ -1,16 +1,20 @@
 //! Hooks that copy a program's data directory before each of its file operations, so that it can be
-//! killed between two of them. `checkpoints.rs` in `squall-world` describes the protocol.
+//! killed before one of them. `checkpoints.rs` in `squall-world` describes the protocol.
 //!
 //! They are independent of the shims, because programs that use a node library need them too.
 //! Python has them in `squall_hooks/checkpoints.py`, and Node.js in `hooks/checkpoints.cjs`.
 
-use squall_world::{ClockKind, Plan};
+use squall_world::faults::Fault;
+use squall_world::{ClockKind, MARKS_VARIABLE, Plan, ProcessSpec};
 
 use crate::plan::knobs::Knobs;
 
 /// The file that is added to Go's package `os`.
 pub(super) const GO_FILE: (&str, &str) = ("os/squall_hook.go", include_str!("hook.go"));
-/// The functions of that package that change files, each with its source file.
+/// The file that is added to package `syscall`, which the hooks for syncs need too.
+pub(super) const GO_MARKS_FILE: (&str, &str) =
+    ("syscall/squall_marks.go", include_str!("marks.go"));
+/// The functions of package `os` that change files, each with its source file.
 pub(super) const GO_FUNCTIONS: &[(&str, &str)] = &[
     ("os/file.go", "func OpenFile("),
     ("os/file.go", "func Mkdir("),
@@ -28,6 +32,17 @@ pub(super) const GO_FUNCTIONS: &[(&str, &str)] = &[
 /// Returns whether the programs of a plan get the hooks.
 pub(crate) fn are_needed(plan: &Plan) -> bool {
     let knobs = Knobs::of(plan);
+    // A torn write needs them only for their marks.
+    let is_needed_by = |fault: &Fault| {
+        fault.needs_file_hooks() || fault.tears_writes() && plan.marks_checkpoints()
+    };
     plan.clock == ClockKind::Virtual
-        && (knobs.file_hooks || knobs.sync_log || plan.faults().any(|it| it.needs_file_hooks()))
+        && (knobs.file_hooks || knobs.sync_log || plan.faults().any(is_needed_by))
+}
+
+/// Makes the hooks, or the system-call layer, mark each checkpoint among the program's messages.
+pub(crate) fn request_marks(spec: &mut ProcessSpec, plan: &Plan) {
+    if plan.marks_checkpoints() && are_needed(plan) {
+        spec.env.push((MARKS_VARIABLE.into(), "1".into()));
+    }
 }

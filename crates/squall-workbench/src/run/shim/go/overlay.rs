@@ -9,7 +9,7 @@ use std::path::Path;
 
 use squall_collections::SortedMap;
 
-use super::super::file_hooks::{GO_FILE, GO_FUNCTIONS};
+use super::super::file_hooks::{GO_FILE, GO_FUNCTIONS, GO_MARKS_FILE};
 
 /// The contents of files, by their path in `GOROOT/src`.
 pub(crate) type Files = SortedMap<&'static str, String>;
@@ -141,6 +141,15 @@ pub(super) fn files_for_tests(source: &Path) -> Files {
 /// Adds the file hooks. A function that this version of Go has moved goes without.
 pub(super) fn add_file_hooks(source: &Path, files: &mut Files) {
     files.insert(GO_FILE.0, GO_FILE.1.to_owned());
+
+    // A shim holds the program's output until the end of the turn, and a mark must not overtake it.
+    let (name, marks) = GO_MARKS_FILE;
+    let through_shim = files.contains_key("runtime/squall_turns.go").then(|| {
+        with_prologue(marks, "func squallSend(", "squall.SquallSend(line); return")
+            .expect("the file has that function")
+    });
+    files.insert(name, through_shim.unwrap_or_else(|| marks.to_owned()));
+
     for (name, declaration) in GO_FUNCTIONS {
         let call = match declaration.contains("(f *File)") {
             true => "if f != Stdout && f != Stderr { squallCheckpoint() }",

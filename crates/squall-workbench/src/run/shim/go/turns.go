@@ -145,6 +145,11 @@ func squallSend(text string) {
 	squallStdout = append(squallStdout[:0], partial...)
 }
 
+// SquallSend lets the file hooks place a line among the program's own.
+func SquallSend(line string) {
+	squallSend(line)
+}
+
 // SquallWriteNow writes complete lines to the simulator.
 func SquallWriteNow(lines []byte) {
 	for rest := lines; len(rest) > 0; {

@@ -7,7 +7,7 @@ use squall_world::{Edit, EventPlan, LateDelivery, MessageSelector, Plan};
 
 use super::super::plans::{REACTIVE_MAIN_MS, fault_event};
 use super::super::run_until;
-use super::super::script::{Action, Link};
+use super::super::script::{Action, CrashPoint, Link};
 use super::{FinishedRun, Message, MessageState, RunController, TimedAction};
 use crate::plan::generate::trigger_on_write;
 use crate::plan::manual::{ASKS, FINISH_KNOB, ManualRequest};
@@ -94,18 +94,29 @@ impl RunController<'_> {
         self.reserve_microsecond();
     }
 
-    /// Restarts a node during its next suitable write. `after` is the parameter of that name.
+    /// Restarts a node during its next suitable write. A torn write has no `point`.
     pub(in super::super) fn interrupt_write(
         &mut self,
         node: usize,
         fault: &'static str,
-        after: Option<u64>,
+        point: Option<CrashPoint>,
     ) {
-        let action = Action::InterruptWrite { node, fault, after };
+        let action = Action::InterruptWrite { node, fault, point: point.clone() };
         let Some(at_us) = self.record_action(action) else { return };
-        let (name, power) = (&self.plan().nodes[node], !self.has_program() && after.is_none());
+
+        // A built-in node tears its writes by losing power.
+        let power = match &point {
+            Some(_) => self.plan().knobs.contains_key(POWER),
+            None => !self.has_program(),
+        };
+        let name = &self.plan().nodes[node];
         let mut words = json!({ "kind": "one", "nodes": [name], "power": power, "waits": true });
-        after.into_iter().for_each(|after| words["after"] = after.into());
+        if let Some(CrashPoint { after, sent }) = point {
+            words["after"] = after.into();
+            if let Some(sent) = sent {
+                words["sent"] = (*sent).into();
+            }
+        }
         self.add_fault(fault, words, EventPlan::at(at_us, 1));
     }
 

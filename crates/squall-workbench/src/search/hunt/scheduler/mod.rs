@@ -11,12 +11,15 @@ mod load;
 mod local;
 pub(super) mod rounds;
 
+use std::sync::Arc;
+
 use squall_collections::SortedMap;
 use squall_node::Random;
 use squall_world::faults::Fault;
 
 use super::director::{RunController, TurnClass};
 use super::scope::RunScope;
+use super::script::CrashPoint;
 use super::strategy::Strategy;
 
 /// Maximum number of node inputs for each request of a run's length.
@@ -84,7 +87,9 @@ fn interrupt_write(
     let faults: Vec<_> = faults.flat_map(|it| std::iter::repeat_n(it, weight(it))).collect();
     let Some(fault) = random.pick(&faults) else { return false };
     let words = (fault.draw)(random, &director.plan().nodes);
-    director.interrupt_write(node, fault.name, words["after"].as_u64());
+    let sent = words["sent"].as_str().map(Arc::from);
+    let point = words["after"].as_u64().map(|after| CrashPoint { after, sent });
+    director.interrupt_write(node, fault.name, point);
     true
 }
 

@@ -57,15 +57,16 @@ use self::stdin::{DropReason, EnqueueResult};
 use self::termination::{FAULT_KILL_TIMEOUT, KILL_TIMEOUT};
 use self::turns::TurnProtocol;
 use super::budget::ByteSize;
-use super::checkpoints::Checkpoints;
 use super::language::Language;
 use super::log::Log;
 use super::program_clock::ProgramClock;
 use super::protocol::{encode_input, start_record};
 use super::stdout_parser::NodeInfo;
-use super::{HostIdentity, ProcessSpec, SpawnError, SpawnMode, interrupt, now, torn_write};
+use super::step_watcher::StepWatcher;
+use super::{HostIdentity, ProcessSpec, SpawnError, SpawnMode, interrupt, now};
 use crate::clock::LoopWaker;
 use crate::faults::Skew;
+use crate::host::interruption::{Interruption, WriteFaults};
 use crate::host::{Host, HostInput, LifecycleChange, Output, Outputs, Progress};
 
 pub(super) use self::channel::LineChannel;
@@ -102,9 +103,7 @@ pub struct ProcessHost {
     clock: ProgramClock,
     /// The state of the turn protocol, in virtual time only.
     turns: Option<TurnProtocol>,
-    /// The node's files before a step whose write is to be torn.
-    files: Option<torn_write::DirSnapshot>,
-    checkpoints: Checkpoints,
+    watcher: StepWatcher,
     line: Vec<u8>,
     /// The record of the node's input, if one is kept.
     input_log: Option<Log>,
@@ -158,8 +157,7 @@ impl Processes {
             dying: None,
             clock,
             turns: None,
-            files: None,
-            checkpoints: Checkpoints::default(),
+            watcher: StepWatcher::default(),
             line: Vec::new(),
             input_log: None,
             _keep_alive: None,
@@ -415,22 +413,31 @@ impl Host for ProcessHost {
 
     fn watch_files(&mut self) {
         // In real time the end of a step is unknown, so the fault is a plain kill.
-        self.files =
-            self.turns.as_ref().and_then(|_| torn_write::DirSnapshot::take(&self.spec.data).ok());
+        if self.turns.is_some() {
+            self.watcher.watch_files(&self.spec.data);
+        }
     }
 
     fn tear_write(&mut self, key: u64) -> bool {
-        self.files.take().is_some_and(|files| files.tear_write(key).unwrap_or(false))
+        self.watcher.tear_write(key)
     }
 
     fn start_checkpoints(&mut self) {
         if self.turns.is_some() {
-            self.checkpoints.start(&self.spec.data);
+            self.watcher.start_checkpoints(&self.spec.data);
         }
     }
 
     fn restore_checkpoint(&mut self, choices: &[usize]) -> Option<usize> {
-        self.checkpoints.restore(&self.spec.data, choices)
+        self.watcher.restore_checkpoint(&self.spec.data, choices)
+    }
+
+    fn interrupt_step(
+        &mut self,
+        faults: &WriteFaults,
+        outputs: &mut Vec<Output>,
+    ) -> Option<Interruption> {
+        self.watcher.interrupt(&self.spec.data, faults, outputs)
     }
 
     fn has_unread_input(&self) -> bool {

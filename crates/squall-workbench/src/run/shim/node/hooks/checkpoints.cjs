@@ -1,4 +1,5 @@
 // Copies the data directory before each file operation, whenever squall asks for that.
+// `checkpoints.rs` describes the protocol, and the marks that order the copies among the messages.
 "use strict";
 
 const fs = require("node:fs");
@@ -11,8 +12,15 @@ const OPERATIONS = [
   ...["open", "write", "writev", "writeFile", "appendFile", "truncate", "ftruncate"],
   ...["rename", "link", "unlink", "rm", "copyFile", "mkdir", "rmdir"],
 ];
+const HANDLE_OPERATIONS = ["write", "writev", "writeFile", "appendFile", "truncate"];
+const MARK = '{"src":"","dest":"timer","body":{"type":"checkpoint"}}\n';
 
 const { copyFileSync, existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } = fs;
+const { writeSync } = fs;
+const hasMarks = Boolean(process.env.SQUALL_CHECKPOINT_MARKS);
+const syncs = Reflect.get(process, Symbol.for("squall.syncs"));
+/** The copy whose mark has not been written yet. @type {string | null} */
+let unmarked = null;
 
 /** @param {string} source @param {string} target */
 function copyTree(source, target) {
@@ -23,31 +31,78 @@ function copyTree(source, target) {
   }
 }
 
-/** Returns whether squall wants copies in this step. */
-function checkpoint() {
+function writePendingMark() {
+  // A program that blocks in a read has ended its step before it gets here.
+  const isDue = unmarked !== null && existsSync(unmarked);
+  unmarked = null;
+  if (!isDue) return;
+
+  // A shim or a launcher holds the program's output, and a mark must not overtake it.
+  const shim = Reflect.get(globalThis, Symbol.for("squall.shim"));
+  if (shim) return shim.send(MARK);
+  Reflect.get(process, Symbol.for("squall.flush"))?.();
+  for (;;) {
+    try {
+      return writeSync(1, MARK);
+    } catch (error) {
+      if (/** @type {NodeJS.ErrnoException} */ (error).code !== "EAGAIN") return;
+    }
+  }
+}
+
+/** Returns whether squall wants copies in this step. @param {boolean} isAsynchronous */
+function checkpoint(isAsynchronous) {
+  writePendingMark();
   const data = String(process.env.SQUALL_DATA);
   const copies = `${data}.checkpoints`;
   if (!existsSync(copies)) return false;
+
   const count = readdirSync(copies).length;
   try {
     if (count < COPIES_MAX) copyTree(data, `${copies}/partial`);
     renameSync(`${copies}/partial`, `${copies}/${count}`);
+    if (!hasMarks) return true;
+    syncs?.recordCheckpoint(data);
   } catch {
     // squall ignores the incomplete copy, and the later ones.
+    return true;
   }
+
+  // A message that the caller sends without awaiting the operation can overtake it.
+  unmarked = `${copies}/${count}`;
+  if (isAsynchronous) Promise.resolve().then(writePendingMark);
+  else writePendingMark();
   return true;
 }
 
 /** @param {any} owner @param {string} name */
 function watch(owner, name) {
-  hook(owner, name, (real, file, ...args) => {
-    const isWatched = file !== 1 && file !== 2 && checkpoint();
-    if (isWatched && name === "writeFileSync" && typeof file === "string" && !args[1]?.flag) {
+  const isAsynchronous = !name.endsWith("Sync");
+  hook(owner, name, (real, ...args) => {
+    const [file, , options] = args;
+    const isWatched = file !== 1 && file !== 2 && checkpoint(isAsynchronous);
+    if (isWatched && name === "writeFileSync" && typeof file === "string" && !options?.flag) {
       // Node.js truncates and writes in one native call.
-      writeFileSync(file, "", args[1]);
-      checkpoint();
+      writeFileSync(file, "", options);
+      checkpoint(false);
     }
-    return real(file, ...args);
+    return real(...args);
+  });
+}
+
+/** Adds the operations that older plans did not interrupt. Only a power loss can interrupt a sync. */
+function watchHandlesAndSyncs() {
+  for (const name of syncs ? ["fsync", "fdatasync"] : []) {
+    watch(fs, name);
+    watch(fs, `${name}Sync`);
+  }
+
+  hook(fs.promises, "open", async (real, ...args) => {
+    const handle = await real(...args);
+    for (const name of [...HANDLE_OPERATIONS, ...(syncs ? ["sync", "datasync"] : [])]) {
+      watch(handle, name);
+    }
+    return handle;
   });
 }
 
@@ -57,6 +112,7 @@ function install() {
     watch(fs, `${name}Sync`);
     watch(fs.promises, name);
   }
+  if (hasMarks) watchHandlesAndSyncs();
 }
 
 module.exports = { install };

@@ -5,7 +5,7 @@ const fs = require("node:fs");
 
 const { hook } = require("./hook.cjs");
 
-const { fstatSync, openSync, writeSync } = fs;
+const { fstatSync, lstatSync, openSync, readdirSync, writeSync } = fs;
 const { O_DSYNC, O_RDWR, O_SYNC, O_WRONLY } = fs.constants;
 let log = -1;
 let hasFiles = false;
@@ -20,6 +20,20 @@ function record(kind, fd, length) {
   } catch {
     // The program's own call reports a bad argument.
   }
+}
+
+/** Returns the records about an entry of the data directory, and everything below it.
+ * @param {string} data @param {string} path @returns {string} */
+function listNames(data, path) {
+  const status = lstatSync(`${data}/${path}`, { bigint: true });
+  const names = status.isDirectory() ? readdirSync(`${data}/${path}`) : [];
+  const below = names.map((name) => listNames(data, `${path}/${name}`));
+  return `name ${status.ino} 0 ${path}\n${below.join("")}`;
+}
+
+/** @param {string} data */
+function recordCheckpoint(data) {
+  writeSync(log, `checkpoint 0 0\n${listNames(data, ".")}`);
 }
 
 /** @param {number} fd @param {unknown} flags */
@@ -125,7 +139,7 @@ function begin(path) {
 /** @param {string} path */
 function install(path) {
   begin(path);
-  Reflect.set(process, Symbol.for("squall.syncs"), { begin });
+  Reflect.set(process, Symbol.for("squall.syncs"), { begin, recordCheckpoint });
   hookDescriptors();
   hookPromises();
   hookPrograms();

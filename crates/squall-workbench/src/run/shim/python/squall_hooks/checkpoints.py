@@ -1,5 +1,7 @@
 """Copies the data directory before each file operation, whenever squall asks for that.
 
+`checkpoints.rs` describes the protocol, and the marks that order the copies among the messages.
+
 The shim may switch threads at each call in this file, as it does in the program. Adding or removing
 a call in a hook therefore changes the hashes of saved runs.
 """
@@ -20,6 +22,8 @@ if TYPE_CHECKING:
     from typing import Any
 
 COPIES_MAX = 32  # in one step
+MARK = b'{"src":"","dest":"timer","body":{"type":"checkpoint"}}\n'
+HAS_MARKS = "SQUALL_CHECKPOINT_MARKS" in os.environ
 OPERATIONS = ("open", "rename", "replace", "remove", "unlink", "link", "mkdir", "rmdir", "truncate")
 DESCRIPTOR_OPERATIONS = ("write", "writev", "pwrite", "ftruncate")
 
@@ -34,6 +38,17 @@ def copy_tree(source: str, target: str) -> None:
                 new.write(old.readall())
 
 
+def mark(data: str) -> None:
+    if syncs := sys.modules.get("squall_hooks.syncs"):
+        syncs.record_checkpoint(data)
+
+    # A shim holds the program's output until the end of the turn, and a mark must not overtake it.
+    if channel := sys.modules.get("squall_shim.channel"):
+        channel.send(MARK)
+    else:
+        posix.write(1, MARK)
+
+
 def checkpoint() -> None:
     data = os.environ.get("SQUALL_DATA", "")
     copies = data + ".checkpoints"
@@ -44,6 +59,8 @@ def checkpoint() -> None:
         try:
             copy_tree(data, copies + "/partial")
             posix.rename(copies + "/partial", f"{copies}/{count}")
+            if HAS_MARKS:
+                mark(data)
         except OSError:
             pass  # squall ignores the incomplete copy, and the later ones
         finally:

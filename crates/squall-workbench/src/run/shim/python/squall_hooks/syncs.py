@@ -27,6 +27,7 @@ SYNC_COMMANDS = (51, 85) if sys.platform == "darwin" else ()
 _log = -1
 _has_native_import = False
 _has_files = False
+_before_sync: Callable[[], None] | None = None
 
 
 def record(kind: str, file: Any) -> None:
@@ -34,7 +35,21 @@ def record(kind: str, file: Any) -> None:
     status = posix.stat(file.fileno() if hasattr(file, "fileno") else file)
     if stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode):
         _has_files = True
+        if _before_sync and kind == "sync":
+            _before_sync()
         posix.write(_log, f"{kind} {status.st_ino} {status.st_size}\n".encode())
+
+
+def record_checkpoint(data: str) -> None:
+    lines = ["checkpoint 0 0\n"]
+    pending = ["."]
+    while pending:
+        path = pending.pop()
+        status = posix.lstat(f"{data}/{path}")
+        lines.append(f"name {status.st_ino} 0 {path}\n")
+        if stat.S_ISDIR(status.st_mode):
+            pending += [f"{path}/{name}" for name in posix.listdir(f"{data}/{path}")]
+    posix.write(_log, os.fsencode("".join(lines)))
 
 
 def library_fsync(fd: int) -> None:
@@ -128,7 +143,13 @@ def begin(log: str) -> None:
 
 
 def install(log: str) -> None:
+    global _before_sync
     begin(log)
+
+    # A power loss can interrupt a sync too.
+    checkpoints = sys.modules.get("squall_hooks.checkpoints")
+    if checkpoints and checkpoints.HAS_MARKS:
+        _before_sync = checkpoints.checkpoint
 
     hooks: dict[str, Callable] = {"open": open_file, "fsync": sync_file, "sync": sync_all}
     hooks.update(fdatasync=sync_file, truncate=truncate_file, ftruncate=truncate_file)

@@ -120,14 +120,16 @@ function readLines() {
   return text;
 }
 
+function flush() {
+  if (heldOutput) write(heldOutput);
+  heldOutput = "";
+}
+
 /** Each write to the pipe costs two context switches. @param {string} text */
 function writeAtEndOfTurn(text) {
   heldOutput += text;
   const endsTurn = text.includes(END_OF_TURN);
-  if (endsTurn || heldOutput.length > HELD_OUTPUT_MAX) {
-    write(heldOutput);
-    heldOutput = "";
-  }
+  if (endsTurn || heldOutput.length > HELD_OUTPUT_MAX) flush();
   if (endsTurn && !isStarting) process.nextTick(serveTurn);
   return true;
 }
@@ -308,5 +310,7 @@ if (shim) {
   });
   start();
 } else {
+  // The file hooks write to the pipe too.
+  Reflect.set(process, Symbol.for("squall.flush"), flush);
   startCopy();
 }

@@ -1,0 +1,159 @@
+//! A crash within a step keeps the messages that have left the process, and no others.
+
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use serde_json::Value;
+
+use crate::hunt_findings::finding;
+use crate::hunts::assert_no_failed_runs;
+use crate::languages::{Language, test_each_language};
+use crate::process::run;
+use crate::shell::{CommandOutput, Shell};
+
+/// Only the faults that strike within a step, so that each test shows what those can do.
+const KILLS: &str = "--nemesis kill-between-writes";
+const TEARS: &str = "--nemesis torn-write";
+
+/// A set in one language, whose arguments are the steps of an `add`.
+struct Set {
+    shell: Shell,
+    program: &'static str,
+}
+
+impl Set {
+    fn new(language: &Language) -> Self {
+        let (program, source) = match language.name {
+            "python" => ("set.py", include_str!("set.py")),
+            "javascript" => ("set.js", include_str!("set.js")),
+            _ => ("set.go", include_str!("set.go")),
+        };
+        let set = Self { shell: Shell::new(), program };
+        set.install(program, source);
+        set
+    }
+
+    fn install(&self, name: &str, text: &str) {
+        fs::write(self.shell.path(name), text).unwrap();
+        fs::set_permissions(self.shell.path(name), fs::Permissions::from_mode(0o755)).unwrap();
+    }
+
+    fn hunt(&self, flags: &str, runs: u32, steps: &str) -> CommandOutput {
+        let program = self.program;
+        let flags = format!("--node-count 1 --seed 1 --runs {runs} --jobs 1 --json {flags}");
+        run(&self.shell, &format!("hunt g-set --bin ./{program} {flags} -- {steps}"))
+    }
+
+    /// Returns the kinds of fault that the loss of an element needs.
+    fn assert_loses_data(&self, flags: &str, steps: &str) -> Vec<String> {
+        let found = finding(&self.hunt(flags, 60, steps));
+        let replay = run(&self.shell, "replay latest");
+        replay.assert_code(1).assert_stdout_contains("✓ identical run");
+        replay.assert_stdout_contains("no later read contains");
+        found["faults"].as_object().unwrap().keys().cloned().collect()
+    }
+
+    fn assert_holds(&self, flags: &str, steps: &str) -> Value {
+        let ended = self.hunt(flags, 8, steps);
+        assert_no_failed_runs(&ended);
+        serde_json::from_str(ended.stdout.lines().last().unwrap()).unwrap()
+    }
+}
+
+fn a_reply_before_its_write_loses_data(language: &Language) {
+    let set = Set::new(language);
+    assert_eq!(set.assert_loses_data(KILLS, "reply append"), ["kill-between-writes"]);
+    let trace = set.shell.read("store/latest/trace.jsonl");
+    assert!(trace.contains(r#""sent":"#) && !trace.contains(r#""after":"#), "{trace}");
+    assert_eq!(set.assert_loses_data(TEARS, "reply append"), ["torn-write"]);
+
+    let verdict = set.assert_holds("", "append sync reply");
+    assert!(verdict["gaps"].to_string().contains("before init"), "{verdict}");
+}
+test_each_language!(a_reply_before_its_write_loses_data);
+
+fn a_reply_before_its_sync_loses_data(language: &Language) {
+    assert_eq!(Set::new(language).assert_loses_data("", "append reply sync"), ["power"]);
+}
+test_each_language!(a_reply_before_its_sync_loses_data);
+
+fn a_reply_that_has_not_left_the_process_is_safe(language: &Language) {
+    let set = Set::new(language);
+    for steps in ["buffer append flush", "begin-line append end-line"] {
+        set.assert_holds("--nemesis kill-between-writes,torn-write", steps);
+    }
+}
+test_each_language!(a_reply_that_has_not_left_the_process_is_safe);
+
+/// Without its environment, a script cannot load its shim, and so runs on the layer.
+#[cfg(target_os = "linux")]
+fn hunt_on_the_layer(language: &Language) {
+    let mut set = Set::new(language);
+    let command = match language.name {
+        "go" => {
+            let mut build = std::process::Command::new("go");
+            build.args(["build", "-o", "set", "set.go"]).current_dir(set.shell.path(""));
+            assert!(build.status().unwrap().success());
+            "set"
+        }
+        _ => set.program,
+    };
+    let script = format!(
+        "#!/bin/sh\nunset PYTHONPATH NODE_OPTIONS\nexec \"$(dirname \"$0\")/{command}\" \"$@\"\n"
+    );
+    set.install("run.sh", &script);
+    set.program = "run.sh";
+
+    // Each start of an interpreter is slow there.
+    let flags = format!("{KILLS} --no-shrink --time-limit 1 --rate 20 --recovery 1");
+    set.assert_loses_data(&flags, "reply append");
+    set.assert_holds(&flags, "begin-line append end-line");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "needs Node.js and Go"]
+fn the_layer_keeps_the_messages_before_a_crash() {
+    use crate::languages::{GO, JAVASCRIPT, PYTHON};
+    [PYTHON, JAVASCRIPT, GO].iter().for_each(hunt_on_the_layer);
+}
+
+#[test]
+#[ignore = "needs Node.js"]
+fn a_reply_can_overtake_a_write_that_is_not_awaited() {
+    let set = Set::new(&crate::languages::JAVASCRIPT);
+    set.assert_loses_data(KILLS, "start-append reply");
+    set.assert_holds(KILLS, "await-append reply");
+}
+
+#[test]
+fn plans_of_generator_4_still_lose_every_message_of_an_interrupted_step() {
+    let set = Set::new(&crate::languages::PYTHON);
+    set.assert_loses_data(TEARS, "reply append");
+
+    let mut plan: Value = serde_json::from_str(&set.shell.read("store/latest/plan.json")).unwrap();
+    plan["generator"] = 4.into();
+    fs::write(set.shell.path("old.json"), plan.to_string()).unwrap();
+    let replay = run(&set.shell, "replay old.json");
+    assert!(!replay.stdout.contains("no later read contains"), "{replay:?}");
+    assert!(!set.shell.read("store/latest/trace.jsonl").contains("add_ok"));
+}
+
+#[test]
+fn a_pass_names_the_crashes_that_could_not_happen() {
+    let set = Set::new(&crate::languages::PYTHON);
+    let test = "test g-set --bin ./set.py --node-count 1 --seed 1 --time-limit 3 --nemesis kill";
+    run(&set.shell, &format!("{test} -- reply append"))
+        .assert_code(0)
+        .assert_stdout_contains("no kill came within a handler");
+
+    let source = set.shell.read("set.py");
+    for (addition, gap) in [
+        ("open(LOG + '.spare', 'wb').truncate(2 << 20)", "once the data exceeds 1 MiB"),
+        ("import sqlite3", "may miss the writes to log"),
+    ] {
+        set.install("set.py", &source.replace("log.seek(0)", &format!("{addition}\nlog.seek(0)")));
+        let verdict = set.assert_holds(&format!("{KILLS} --time-limit 1"), "append reply");
+        assert!(verdict["gaps"].to_string().contains(gap), "{verdict}");
+    }
+}
