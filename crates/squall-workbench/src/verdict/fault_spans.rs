@@ -130,13 +130,12 @@ pub fn fault_name(plan: &Plan, event: &EventPlan) -> String {
     let param = |name: &str| {
         event.words.get(name).filter(|_| plan.has_servers() || plan.knobs.contains_key(POWER))
     };
+    // In a hunt on programs that sync, every kill between writes has a power loss.
+    let is_plain_crash =
+        event.what == "kill" || event.what == KILL_BETWEEN_WRITES && plan.has_servers();
     let name = match param("name").and_then(serde_json::Value::as_str) {
         Some(command) => command,
-        None if ["kill", KILL_BETWEEN_WRITES].contains(&&*event.what)
-            && param("power") == Some(&true.into()) =>
-        {
-            POWER
-        }
+        None if is_plain_crash && param("power") == Some(&true.into()) => POWER,
         None => &event.what,
     };
     if plan.targets_leader(event) { format!("{name}-leader") } else { name.to_owned() }

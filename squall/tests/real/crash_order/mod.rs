@@ -73,7 +73,9 @@ fn a_reply_before_its_write_loses_data(language: &Language) {
 test_each_language!(a_reply_before_its_write_loses_data);
 
 fn a_reply_before_its_sync_loses_data(language: &Language) {
-    assert_eq!(Set::new(language).assert_loses_data("", "append reply sync"), ["power"]);
+    let set = Set::new(language);
+    assert_eq!(set.assert_loses_data("", "append reply sync"), ["kill-between-writes"]);
+    assert!(set.shell.read("store/latest/trace.jsonl").contains(r#""power":true"#));
 }
 test_each_language!(a_reply_before_its_sync_loses_data);
 
@@ -143,7 +145,7 @@ fn plans_of_generator_4_still_lose_every_message_of_an_interrupted_step() {
 fn a_pass_names_the_crashes_that_could_not_happen() {
     let set = Set::new(&crate::languages::PYTHON);
     let test = "test g-set --bin ./set.py --node-count 1 --seed 1 --time-limit 3 --nemesis kill";
-    run(&set.shell, &format!("{test} -- reply append"))
+    run(&set.shell, &format!("{test} --clock virtual -- reply append"))
         .assert_code(0)
         .assert_stdout_contains("no kill came within a handler");
 
