@@ -1,15 +1,15 @@
 //! Compares squall with other tools: the checkers' verdicts and speed on the same histories, Raft's
 //! CPU time per entry in the same loop, and the simulators' speed under the same loads.
 //!
-//! ```console
-//! cargo run --release -- transactions [HISTORIES]   # adya, on histories from its simulator
-//! cargo run --release -- registers [HISTORIES]      # porcupine-rs and todc-utils
-//! cargo run --release -- files FOLDER               # times both on real histories
-//! cargo run --release -- operations FOLDER          # input for porcupine/main.go
-//! cargo run --release -- large FILE                 # adya, on one list-append history
-//! cargo run --release -- replication                # TiKV's raft
-//! cargo run --release -- simulators                 # turmoil and madsim
-//! ```
+//! | after `cargo run --release --` | subject |
+//! |---|---|
+//! | `transactions [HISTORIES]` | adya, on histories from its simulator |
+//! | `registers [HISTORIES]` | porcupine-rs and todc-utils |
+//! | `files FOLDER` | times both on real histories |
+//! | `operations FOLDER` | input for porcupine/main.go |
+//! | `large FILE` | adya, on one list-append history |
+//! | `replication` | TiKV's raft |
+//! | `simulators` | turmoil and madsim |
 //!
 //! `transactions` and `registers` print each kind of disagreement with its count and an example
 //! seed, followed by a line of JSON. They exit with 1 if the code knows no reason for a

@@ -179,7 +179,8 @@ pub fn label_interactive_clients(text: &str) -> Cow<'_, str> {
 /// Quotes a path or argument for the shell, if necessary.
 pub fn shell_quote(text: &str) -> Cow<'_, str> {
     let is_safe = |c: char| c.is_ascii_alphanumeric() || "/._-+=:@%,".contains(c);
-    if !text.is_empty() && text.chars().all(is_safe) {
+    // zsh replaces a word such as `=ls` with the path of that program.
+    if !text.is_empty() && !text.starts_with('=') && text.chars().all(is_safe) {
         return Cow::Borrowed(text);
     }
     Cow::Owned(format!("'{}'", text.replace('\'', "'\\''")))

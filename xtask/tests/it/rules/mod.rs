@@ -3,6 +3,7 @@
 mod documents;
 mod layers;
 mod manifests;
+mod pasting;
 mod sample;
 mod sources;
 mod testing;
@@ -55,6 +56,7 @@ pub(crate) const RULES: &[Rule] = &[
     documents::DOCUMENTS_RULE,
     documents::LICENCES_RULE,
     documents::COMMANDS_RULE,
+    pasting::RULE,
     documents::LINKS_RULE,
     documents::EXAMPLES_RULE,
     documents::DECISIONS_RULE,
