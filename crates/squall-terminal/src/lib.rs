@@ -1,4 +1,4 @@
-//! Output, exit codes, Ctrl-C handling and browser launching for all commands.
+//! Output, output files, exit codes, Ctrl-C handling and browser launching for all commands.
 //!
 //! **Internal to squall.** Results go to standard output, and everything else to standard error.
 
@@ -6,6 +6,7 @@ pub mod browser;
 mod deprecated;
 pub mod drain;
 pub mod exit;
+pub mod files;
 pub mod out;
 mod pager;
 #[cfg_attr(target_family = "wasm", path = "platform/browser.rs")]

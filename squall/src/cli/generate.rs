@@ -7,6 +7,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Arg, Command, CommandFactory, ValueHint};
 use clap_complete::Shell;
 use squall_terminal::exit::Failure;
+use squall_terminal::files;
 use squall_terminal::out::{print_stdout, print_verbatim};
 use squall_workbench::nodes::NODES;
 use squall_workbench::workloads::WORKLOADS;
@@ -33,9 +34,17 @@ pub(crate) fn print_completions(shell: Shell) -> Result<u8, Failure> {
 
 /// Writes one page for each command.
 pub(crate) fn write_man_pages(dir: &Path) -> Result<u8, Failure> {
-    let written =
-        fs::create_dir_all(dir).and_then(|()| clap_mangen::generate_to(documented_command(), dir));
-    written.map_err(|error| Failure::cannot_create(format!("{}: {error}", dir.display())))?;
+    let write_pages = || {
+        let staging = tempfile::tempdir()?;
+        clap_mangen::generate_to(documented_command(), staging.path())?;
+
+        fs::create_dir_all(dir)?;
+        fs::read_dir(staging.path())?.try_for_each(|page| {
+            let page = page?;
+            files::replace(&dir.join(page.file_name()), &fs::read(page.path())?)
+        })
+    };
+    write_pages().map_err(|error| Failure::cannot_create(format!("{}: {error}", dir.display())))?;
     print_stdout(&format!("Wrote squall.1 and a page for each command to {}.", dir.display()))?;
     Ok(0)
 }
