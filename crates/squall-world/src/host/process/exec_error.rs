@@ -15,6 +15,9 @@ use super::start::SpawnError;
 /// Maximum number of bytes read to identify a file.
 const HEAD_BYTES_MAX: u64 = 4_096;
 
+/// The Perl statement that removes a byte order mark from a UTF-8 file.
+const REMOVE_BOM: &str = r"s/^\xEF\xBB\xBF// if $. == 1";
+
 /// Describes the failure to start `program`, which resolves to `file`.
 pub(super) fn explain_exec_error(
     (program, file): (&Path, &Path),
@@ -96,6 +99,14 @@ fn describe_file_format(name: &str, head: &[u8], language: Language) -> (String,
         [b'P', b'K', 3, 4, ..] if language == Language::Java => {
             ("it is a Java archive", format!("--bin java -- -jar {name}"))
         }
+        [0xef, 0xbb, 0xbf, b'#', b'!', ..] => (
+            "a byte order mark (BOM) precedes its #! line",
+            edit_command(&format!(r"{REMOVE_BOM}; s/\r$//"), name),
+        ),
+        [0xff, 0xfe, b'#', 0, b'!', 0, ..] | [0xfe, 0xff, 0, b'#', 0, b'!', ..] => (
+            "it is in UTF-16, and a byte order mark (BOM) precedes its #! line",
+            "save it as UTF-8 without BOM".to_owned(),
+        ),
         _ if head.contains(&0)
             || std::str::from_utf8(head).is_err_and(|e| e.error_len().is_some()) =>
         {
@@ -105,6 +116,11 @@ fn describe_file_format(name: &str, head: &[u8], language: Language) -> (String,
             )
         }
         _ => match language.shebang() {
+            // On the second line, the mark would be a syntax error.
+            Some(line) if head.starts_with("\u{feff}".as_bytes()) => (
+                "it starts with a byte order mark (BOM) instead of a #! line",
+                edit_command(&format!(r#"{REMOVE_BOM}; print "{line}\n" if $. == 1"#), name),
+            ),
             Some(line) => (
                 "it is a text file whose first line does not name an interpreter",
                 edit_command(&format!(r#"print "{line}\n" if $. == 1"#), name),

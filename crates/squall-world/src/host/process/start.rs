@@ -89,6 +89,9 @@ impl ProcessSpec {
         }
         match first_line(&program) {
             Some(line) if line.starts_with("#!") => check_interpreter(&self.program, &line),
+            Some(line) if line.starts_with('\u{feff}') => {
+                Err(self.explain_spawn_error(&rustix::io::Errno::NOEXEC.into()))
+            }
             // On macOS, `posix_spawnp` would pass any other file to the shell instead of failing.
             _ if cfg!(target_os = "macos") && !is_mach_o(&program) => {
                 Err(self.explain_spawn_error(&rustix::io::Errno::NOEXEC.into()))
