@@ -6,6 +6,7 @@ mod file;
 mod flags;
 mod ignored_fields;
 mod input;
+mod line_limit;
 mod notes;
 mod report;
 mod request;

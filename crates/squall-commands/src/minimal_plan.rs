@@ -1,12 +1,12 @@
 //! Shrinks a failing run to a minimal plan, saves that next to the original plan, and summarizes it
 //! for the report.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use squall_workbench::manifest;
 use squall_workbench::{
     CheckedRun, MinimizeError, MinimizeOptions, MinimizedFault, MinimizedPlan, OperationCounts,
     minimize,
@@ -42,9 +42,11 @@ impl MinimalPlan {
         let result = minimize(plan, checked, effort, stop::flag());
         let it = Self { dir: dir.to_owned(), effort, result };
         if let Ok(needed) = &it.result {
-            fs::write(it.path(), needed.plan.to_json()).map_err(|error| {
-                Failure::input_output(format!("cannot write {}: {error}", it.path().display()))
-            })?;
+            manifest::write(dir, MINIMAL_PLAN_FILE, needed.plan.to_json().as_bytes()).map_err(
+                |error| {
+                    Failure::input_output(format!("cannot write {}: {error}", it.path().display()))
+                },
+            )?;
         }
         Ok(it)
     }

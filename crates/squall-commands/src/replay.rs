@@ -21,7 +21,7 @@ pub(crate) use self::inputs::ChangedInputs;
 pub(crate) use self::inputs::list as list_names;
 use self::previous::PreviousRun;
 pub(crate) use self::previous::{has_hash, has_plan_changed};
-pub(crate) use self::relocate::{find_copied_directory, repository_root};
+pub(crate) use self::relocate::{find_copied_directory, path_values, repository_root};
 use crate::cli::ReplayArgs;
 use crate::closing_line::closing_line;
 use crate::minimal_plan::MinimalPlan;

@@ -10,6 +10,7 @@ use squall_terminal::out::Painter;
 use squall_terminal::secrets::mask_values_in_json;
 use squall_terminal::stop;
 use squall_view::{EventSequence, StepKind};
+use squall_workbench::manifest;
 use squall_workbench::{
     CheckedRun, RunVerdict, explain_run, explain_servers, mark_needed_messages,
     write_event_sequence,
@@ -69,7 +70,8 @@ pub(crate) fn create(plan: &Plan, checked: &CheckedRun, dir: &Path) -> Option<Ev
     };
     if !stop::is_requested() {
         // In a read-only directory, the story is worked out again when it is needed.
-        fs::write(dir.join(STORY_FILE), format!("{:#}\n", serde_json::json!(story))).ok();
+        let text = format!("{:#}\n", serde_json::json!(story));
+        manifest::write(dir, STORY_FILE, text.as_bytes()).ok();
         FindingMetadata::set_story(dir, &story);
     }
     Some(story)

@@ -1,17 +1,19 @@
 //! The `squall view` command, which shows a saved run in a browser or exports it as a single file.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 
 use crate::cli::ViewArgs;
 use crate::platform;
-use crate::runs::{self, SavedRun};
+use crate::replay::{path_values, read_plan};
+use crate::runs::{self, Location, SavedRun};
 use crate::saved::LoadedRun;
 use squall_page::{Port, RunSource, SourceHandle, assets, serve};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::print_stdout;
+use squall_terminal::files::{self, OutputKind};
+use squall_terminal::out::{print_stderr, print_stdout};
 use squall_terminal::{browser, stop};
 
 /// Returns the standalone page of the run in `dir`, which `command` reproduces. `ui/source.js` in
@@ -30,7 +32,13 @@ pub fn load_source(dir: &Path) -> Result<Box<dyn RunSource>, Failure> {
 
 /// Serves a run until the user stops the program, or exports it to a file.
 pub fn run(args: &ViewArgs) -> Result<u8, Failure> {
-    let dir = match runs::load(&args.store, &args.run)? {
+    let run = runs::load(&args.store, &args.run)?;
+    if let Some(file) = &args.out {
+        let (SavedRun::Cluster(location) | SavedRun::Command(location, _)) = &run;
+        OutputKind::PAGE.check(file, &input_files(location))?;
+    }
+
+    let dir = match run {
         SavedRun::Cluster(location) => location.path,
         SavedRun::Command(location, plan) => return platform::view_command(&location, *plan, args),
     };
@@ -44,10 +52,29 @@ pub fn run(args: &ViewArgs) -> Result<u8, Failure> {
     Ok(0)
 }
 
+/// Returns a run's files, apart from pages, and the programs and cluster file that its plan names.
+fn input_files(run: &Location) -> Vec<PathBuf> {
+    let entries = run.dir.iter().flat_map(fs::read_dir).flatten().flatten();
+    let mut files = Vec::from_iter(entries.map(|entry| entry.path()));
+    files.retain(|file| file.extension().is_none_or(|extension| extension != "html"));
+    files.push(run.plan_file.clone());
+
+    if let Ok(mut plan) = read_plan(&run.plan_file) {
+        let paths = path_values(&mut plan).filter_map(|value| value.as_str().map(PathBuf::from));
+        files.extend(paths.filter(|path| path.is_file()));
+    }
+    files
+}
+
 pub(crate) fn export(file: &Path, page: &str) -> Result<u8, Failure> {
-    fs::write(file, page)
+    files::replace(file, page.as_bytes())
         .map_err(|error| Failure::cannot_create(format!("{}: {error}", file.display())))?;
     let size = squall_history::format_thousands((page.len() as u64).div_ceil(1_000));
-    print_stdout(&format!("wrote {} ({size} kB), which opens in any browser", file.display()))?;
+    let summary = format!("wrote {} ({size} kB), which opens in any browser", file.display());
+    if files::is_stream(file) {
+        print_stderr(&summary);
+    } else {
+        print_stdout(&summary)?;
+    }
     Ok(0)
 }

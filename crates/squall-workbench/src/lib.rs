@@ -69,6 +69,8 @@ pub use run::sync_log;
 pub use run::traffic::observe_traffic;
 pub use run::{build, run, services, shim, trace_header};
 pub use saved::diagrams::DiagramErrors;
+#[doc(hidden)]
+pub use saved::manifest;
 pub use saved::sequence::{
     explain_run, explain_servers, mark_needed_messages, proof_of, summarize_trace,
     write_event_sequence, write_steps,

@@ -8,10 +8,10 @@ mod table;
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::ffi::OsString;
-use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use squall_workbench::manifest;
 use squall_workbench::{RunPurpose, RunVerdict, Store, metric_values};
 use squall_world::{ClockKind, Plan, SERVICE_TIME_KNOB};
 
@@ -207,9 +207,11 @@ impl Bench {
         let mut files = vec![("md", self.to_markdown().into_bytes())];
         files.extend(crate::platform::render_plots(&self.plot()));
         let put = |(kind, bytes): (&str, Vec<u8>)| {
-            let path = saved_run.path.join(format!("bench.{kind}"));
+            let name = format!("bench.{kind}");
+            let path = saved_run.path.join(&name);
             let failed = |error| format!("cannot write {}: {error}", path.display());
-            fs::write(&path, bytes).map_err(|error| Failure::input_output(failed(error)))?;
+            manifest::write(&saved_run.path, &name, &bytes)
+                .map_err(|error| Failure::input_output(failed(error)))?;
             Ok(path)
         };
         files.into_iter().map(put).collect::<Result<_, _>>().inspect_err(|_| saved_run.abandon())

@@ -16,6 +16,7 @@ use std::path::{Path, PathBuf};
 
 use squall_servers::{ChangeKind, ChangedFiles, FileChange};
 use squall_terminal::out::escape_for_display;
+use squall_workbench::manifest::Additions;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
@@ -114,7 +115,12 @@ impl Changes {
         }
 
         archive.finish()?.flush()?;
-        list.flush()
+        list.flush()?;
+
+        let additions = Additions::to(run_dir);
+        additions.add_file(CHANGE_LIST_FILE);
+        additions.add_file(CHANGES_FILE);
+        Ok(())
     }
 
     /// Returns a sentence that names the archive of [`Changes::save`].

@@ -1,12 +1,11 @@
 //! Writes a minimal counterexample for `--core`, with the settings needed to check it again.
 
-use std::fs::{self};
-
 use squall_check::checkers::{CheckSettings, Checker};
 use squall_check::isolation::Registers;
 use squall_check::linear::FailedCas;
 use squall_check::{Outcome, Verdict};
 use squall_history::{History, Value, jsonl};
+use squall_terminal::files;
 
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stderr, shell_quote};
@@ -76,5 +75,5 @@ pub(super) fn write_counterexample(
     let cannot = |error| Failure::cannot_create(format!("{}: {error}", shell_quote(to)));
     let mut part = core.extract_from(history);
     part.header.check = settings;
-    fs::write(to, jsonl::write(&part)).map_err(cannot)
+    files::replace(to.as_ref(), jsonl::write(&part).as_ref()).map_err(cannot)
 }

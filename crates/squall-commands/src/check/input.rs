@@ -1,13 +1,14 @@
 //! Reads a history file in any supported format.
 
 use std::fs::File;
-use std::io::{self, BufRead, BufReader, Cursor, Read};
+use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read};
 
 use squall_history::formats::{self, FORMATS, Format};
 use squall_history::{decoding_reader, jsonl};
 
 use super::STDIN;
 use super::convert::{Dialect, ETCD_NOTE};
+use super::line_limit::LineLimit;
 use super::request::CheckRequest;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stderr, shell_quote};
@@ -28,7 +29,10 @@ impl CheckRequest<'_> {
         file: &str,
     ) -> Result<(&'static Format, jsonl::ParsedHistory), Failure> {
         let file_name = shell_quote(file);
-        let cannot = |error| Failure::no_input(format!("{file_name}: {error}"));
+        let cannot = |error: io::Error| match error.kind() {
+            ErrorKind::FileTooLarge => Failure::data(format!("{file_name}: {error}")),
+            _ => Failure::no_input(format!("{file_name}: {error}")),
+        };
         let mut input = open_input(file).map_err(cannot)?;
         let dialect = Dialect::detect(input.fill_buf().map_err(cannot)?);
         if let Some(dialect) = dialect {
@@ -107,8 +111,9 @@ impl CheckRequest<'_> {
 
 fn open_input(file: &str) -> io::Result<Box<dyn BufRead>> {
     const BUFFER_BYTES: usize = 1 << 16;
-    match file {
+    let text = match file {
         STDIN => decoding_reader(io::stdin().lock()),
         file => decoding_reader(BufReader::with_capacity(BUFFER_BYTES, File::open(file)?)),
-    }
+    }?;
+    Ok(Box::new(BufReader::with_capacity(BUFFER_BYTES, LineLimit::new(text))))
 }

@@ -3,13 +3,13 @@
 use serde_json::json;
 use squall_check::{ReasonCode, Remedy, text};
 use squall_history::{Problem, ProblemCode, Value};
+use squall_terminal::files;
 
 use squall_terminal::out::{Painter, escape_for_display, format_thousands, shell_quote};
 
 use super::STDIN;
 use super::file::CheckedHistory;
 use super::notes::format_initial_flag;
-use super::request::is_same_file;
 use crate::platform::peak_memory_bytes;
 
 impl CheckedHistory {
@@ -98,7 +98,8 @@ impl CheckedHistory {
             ));
         }
         if found.iter().any(|anomaly| anomaly.core.is_some()) {
-            let out = if is_same_file("core.jsonl", file) { "smaller.jsonl" } else { "core.jsonl" };
+            let is_core = files::is_same("core.jsonl".as_ref(), file.as_ref());
+            let out = if is_core { "smaller.jsonl" } else { "core.jsonl" };
             next.push((format!("{same} --core {out}"), "writes a minimal counterexample"));
         }
         if !found.is_empty() {

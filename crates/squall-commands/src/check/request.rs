@@ -1,6 +1,6 @@
 //! The options of `squall check`, from its flags and from a history's header.
 
-use std::fs::{self};
+use std::path::{Path, PathBuf};
 
 use squall_check::checkers::{self, CHECKERS, CheckSettings, Checker};
 use squall_check::consistency::Model;
@@ -9,10 +9,10 @@ use squall_check::linear::{self, FailedCas, NilRead};
 use squall_check::sessions::Guarantee;
 use squall_history::Value;
 use squall_history::formats::{self, FORMATS, Format, FormatConventions};
+use squall_terminal::files::OutputKind;
 
 use crate::cli::CheckArgs;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::shell_quote;
 
 use super::flags::parse_models;
 use super::flags::{
@@ -86,13 +86,11 @@ impl<'a> CheckRequest<'a> {
         if args.core.is_some() && args.files.len() > 1 {
             return Err(Failure::usage("--core needs exactly one FILE"));
         }
-        if let (Some(core), [file]) = (&args.core, args.files.as_slice())
-            && is_same_file(core, file)
-        {
-            return Err(Failure::usage(format!(
-                "--core {} would overwrite the history itself",
-                shell_quote(core)
-            )));
+        if let (Some(core), [file]) = (&args.core, args.files.as_slice()) {
+            let history = if file == STDIN { "/dev/stdin" } else { file };
+            let inputs = [history].into_iter().chain(args.version_order.as_deref());
+            let inputs = Vec::from_iter(inputs.map(PathBuf::from));
+            OutputKind::COUNTEREXAMPLE.check(Path::new(core), &inputs)?;
         }
         Ok(Self {
             files: &args.files,
@@ -176,10 +174,4 @@ impl<'a> CheckRequest<'a> {
                 .unwrap_or(usize::MAX),
         }
     }
-}
-
-/// Returns whether both paths refer to the same existing file.
-pub(super) fn is_same_file(one: &str, other: &str) -> bool {
-    let real = |path| fs::canonicalize(path).ok();
-    real(one).is_some_and(|path| Some(path) == real(other))
 }

@@ -1,9 +1,9 @@
 //! The `squall clean` command, which removes old runs.
 //!
-//! It deletes only files that it has recognized, one by one, and follows no link. A store may be
-//! shared with Maelstrom, or be the project's own directory.
+//! It deletes only the files in a run's manifest, and keeps the whole run if it has others. A store
+//! may be shared with Maelstrom, or be the project's own directory.
 
-mod contents;
+mod policy;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -11,9 +11,9 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{escape_for_display, pluralize, print_stdout};
+use squall_terminal::out::{escape_for_display, pluralize, print_stdout, write_paragraph};
 
-use self::contents::{Contents, Objection};
+use self::policy::Decision;
 use crate::cli::clean::CleanArgs;
 use crate::runs::{RunEntry, list_runs, resolve_link_files};
 
@@ -30,18 +30,26 @@ pub fn run(args: &CleanArgs) -> Result<u8, Failure> {
         return print_stdout(&format!("There are no saved runs in {}.", show(store))).map(|()| 0);
     }
     let mut runs = list_runs(store);
-    runs.retain(|run| contents::is_run(&run.path));
+    runs.retain(|run| policy::is_run(&run.path));
 
     let mut removed = 0;
     let mut bytes = 0;
+    let mut unverified = 0;
     for run in select(&runs, args) {
-        let contents = match Contents::list(&run.path) {
-            Ok(contents) => contents,
-            Err(Objection(why)) => {
+        let contents = match policy::decide(&run.path, args.unverified) {
+            Decision::Remove(contents) => contents,
+            Decision::KeepUnverified => {
+                unverified += 1;
+                continue;
+            }
+            Decision::Keep(why) => {
                 print_stdout(&format!("Kept {}: {}.", show(&run.path), escape_for_display(&why)))?;
                 continue;
             }
         };
+
+        removed += 1;
+        bytes += contents.bytes();
         if args.dry_run {
             print_stdout(&show(&run.path))?;
         } else {
@@ -50,8 +58,6 @@ pub fn run(args: &CleanArgs) -> Result<u8, Failure> {
                 Failure::input_output(format!("cannot remove {}: {error}", show(&run.path)))
             })?;
         }
-        removed += 1;
-        bytes += contents.bytes;
     }
 
     let verb = if args.dry_run { "Would remove" } else { "Removed" };
@@ -62,6 +68,17 @@ pub fn run(args: &CleanArgs) -> Result<u8, Failure> {
         print_stdout(&format!(
             "The {KEPT_RUNS} newest of each workload stay; --keep changes that."
         ))?;
+    }
+    if unverified > 0 {
+        let advice = format!(
+            "Kept {} that squall cannot verify: an older version or a killed command leaves no \
+             complete manifest. With --unverified, squall goes by the names of the files instead, \
+             and may remove one that you have edited.",
+            pluralize(unverified, "run")
+        );
+        let mut text = String::from("\n");
+        write_paragraph(0, &advice, &mut text);
+        print_stdout(text.trim_end())?;
     }
     Ok(0)
 }

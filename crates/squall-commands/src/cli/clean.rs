@@ -9,8 +9,8 @@ Examples:
   squall clean --older-than 30 --dry-run";
 
 pub const AFTER: &str = "\
-A run is kept whole if its directory has a file that squall did not write, a plan that you edited, \
-or the backup of files that a test replaced. Sweeps and unfinished runs are kept for a day.";
+A run is kept whole if it is in progress, or has a file that you added or edited, or the backup of \
+files that a test replaced. A manifest in each run lists the files that squall wrote.";
 
 #[derive(Debug, Args)]
 #[non_exhaustive]
@@ -21,6 +21,9 @@ pub struct CleanArgs {
     /// Remove only the runs that are older than this number of days.
     #[arg(long, value_name = "DAYS")]
     pub(crate) older_than: Option<u32>,
+    /// Also remove runs without a complete manifest, going by file names.
+    #[arg(long)]
+    pub(crate) unverified: bool,
     /// List the runs instead of removing them.
     #[arg(long)]
     pub(crate) dry_run: bool,

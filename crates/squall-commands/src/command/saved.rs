@@ -12,6 +12,7 @@ use squall_servers::command::CommandRun;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_report, print_stdout, shell_quote};
 use squall_workbench::command_hunt::TestRun;
+use squall_workbench::manifest::Additions;
 use squall_workbench::{RunVerdict, SavedRunDir};
 
 use super::CommandPlan;
@@ -36,8 +37,9 @@ pub(crate) struct SavedCommand {
 
 /// Writes the plan, the output and the verdict of a report's run.
 pub(super) fn write(dir: &SavedRunDir, report: &Report, run: &TestRun) -> std::io::Result<()> {
-    fs::write(dir.path.join(OUTPUT_FILE), &Details::of(run).result.output)?;
-    fs::write(dir.path.join("plan.json"), format!("{:#}\n", json!(report.plan)))?;
+    let additions = Additions::to(&dir.path);
+    additions.write(OUTPUT_FILE, &Details::of(run).result.output)?;
+    additions.write("plan.json", format!("{:#}\n", json!(report.plan)).as_bytes())?;
     write_results(&dir.path, report)
 }
 
@@ -46,7 +48,7 @@ fn write_results(dir: &Path, report: &Report) -> std::io::Result<()> {
         "verdict": report.verdict.as_str(), "note": report.conclusion, "seed": report.seed,
         "tests": report.tally.counts_json(), "minimal": report.is_minimal, "places": report.places,
     });
-    fs::write(dir.join(RESULTS_FILE), format!("{results:#}\n"))
+    Additions::to(dir).write(RESULTS_FILE, format!("{results:#}\n").as_bytes())
 }
 
 /// Judges a saved run again, and returns the exit code.

@@ -6,6 +6,7 @@ use std::time::Instant;
 use serde_json::{Value, json};
 use squall_terminal::out::{escape_for_display, format_thousands, pluralize, shell_quote};
 use squall_workbench::command_hunt::TestRun;
+use squall_workbench::manifest;
 
 use super::CommandPlan;
 use super::excerpts::excerpt_of;
@@ -66,7 +67,8 @@ impl Suite {
         for test in &mut self.tests {
             test.plan.take_if(|_| names(saved).contains(&test.name));
             if let Some(index) = test.plan {
-                std::fs::write(test.path(dir), format!("{:#}\n", json!(self.plans[index])))?;
+                let plan = format!("{:#}\n", json!(self.plans[index]));
+                manifest::write(dir, &plan_name(index), plan.as_bytes())?;
             }
         }
         Ok(())
@@ -141,6 +143,10 @@ impl Suite {
 
 impl FailedTest {
     fn path(&self, dir: &Path) -> PathBuf {
-        self.plan.map_or_else(|| dir.to_owned(), |index| dir.join(format!("plan-{index}.json")))
+        self.plan.map_or_else(|| dir.to_owned(), |index| dir.join(plan_name(index)))
     }
+}
+
+fn plan_name(index: usize) -> String {
+    format!("plan-{index}.json")
 }

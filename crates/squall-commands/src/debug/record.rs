@@ -10,6 +10,7 @@ use serde_json::json;
 use squall_debugger::{Capture, Print, Recording, RecordingError};
 use squall_terminal::out::label_interactive_clients;
 use squall_terminal::threads;
+use squall_workbench::manifest;
 use squall_workbench::{
     CheckedRun, ListenerFactory, RunVerdict, has_program, proof_of, run_recorded, shim,
 };
@@ -46,7 +47,7 @@ pub(crate) fn load_or_record(
         other => other,
     }?;
     // In a read-only directory, the run is recorded again when that is needed.
-    fs::write(dir.join(RECORDING_FILE), recording.to_json()).ok();
+    manifest::write(dir, RECORDING_FILE, recording.to_json().as_ref()).ok();
     Ok(recording)
 }
 

@@ -4,12 +4,13 @@
 mod verdicts;
 
 use std::fmt::Write as _;
-use std::fs::{self, File};
-use std::io::{self, ErrorKind, Write as _};
+use std::fs;
+use std::io::{self, ErrorKind};
 use std::path::Path;
 
 use squall_check::{ANOMALIES, Class};
 use squall_node::Refusal;
+use squall_terminal::files;
 use squall_workbench::nodes;
 use squall_workbench::services::SERVICES;
 use squall_workbench::workloads::{self, WORKLOADS, Workload};
@@ -132,7 +133,7 @@ fn write_reference(dir: &Path) -> Result<u8, Failure> {
     }
     fs::create_dir_all(dir).map_err(|error| failed(dir, error))?;
     for (path, text) in &pages {
-        match File::create_new(path).and_then(|mut file| file.write_all(text.as_bytes())) {
+        match files::create_new(path, text.as_bytes(), false) {
             Err(error) if error.kind() != ErrorKind::AlreadyExists => {
                 return Err(failed(path, error));
             }

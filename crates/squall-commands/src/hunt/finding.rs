@@ -12,6 +12,7 @@ use squall_terminal::out::pluralize;
 use squall_terminal::stop;
 use squall_view::EventSequence;
 use squall_workbench::hunt::{Caveat, Hunt, HuntFinding, fault_counts, find_caveats};
+use squall_workbench::manifest;
 use squall_workbench::{CheckedRun, RunVerdict, SavedRunDir, Store, check_saved_run};
 use squall_world::Plan;
 
@@ -127,8 +128,7 @@ impl FindingMetadata {
     pub(crate) fn set_story(dir: &Path, story: &EventSequence) {
         if let Some(known) = Self::read(dir) {
             let metadata = Self { sequence: story.clone(), ..known };
-            write_file(&dir.join(FINDING_FILE), &format!("{:#}\n", serde_json::json!(metadata)))
-                .ok();
+            write_file(dir, FINDING_FILE, &format!("{:#}\n", serde_json::json!(metadata))).ok();
         }
     }
 
@@ -178,7 +178,7 @@ pub(crate) fn shrink_and_save(
         faults: fault_counts(finding.plan()),
     });
     if original.is_some() {
-        write_file(&saved.path.join(ORIGINAL_PLAN_FILE), &finding.plan().to_json())?;
+        write_file(&saved.path, ORIGINAL_PLAN_FILE, &finding.plan().to_json())?;
     }
     let shrinking = Shrinking { original, is_cut_short, repeats: None };
     record_finding_with(request, (saved.path, plan, checked), origin, shrinking)
@@ -230,12 +230,13 @@ pub(crate) fn record_finding_with(
         seed: Some(request.seed),
         sequence: story.unwrap_or_default(),
     };
-    write_file(&dir.join(FINDING_FILE), &format!("{:#}\n", serde_json::json!(metadata)))?;
+    write_file(&dir, FINDING_FILE, &format!("{:#}\n", serde_json::json!(metadata)))?;
     Ok(SavedFinding { dir, plan, checked, metadata })
 }
 
-fn write_file(path: &Path, text: &str) -> Result<(), Failure> {
-    fs::write(path, text)
+fn write_file(dir: &Path, name: &str, text: &str) -> Result<(), Failure> {
+    let path = dir.join(name);
+    manifest::write(dir, name, text.as_bytes())
         .map_err(|error| Failure::input_output(format!("cannot write {}: {error}", path.display())))
 }
 

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stdout;
 use squall_workbench::hunt::Hunt;
+use squall_workbench::manifest;
 use squall_workbench::{Store, check_saved_run, workloads};
 
 use super::finding::{FindingMetadata, SavedFinding};
@@ -59,16 +60,15 @@ pub(super) fn save(
     };
     let saved =
         Store::new(&request.test.store).create_run(&outcome.scope.workload, &run_dir_name())?;
-    let (path, partial) = (saved.path.join(SHARD_FILE), saved.path.join("hunt-shard.partial"));
-    fs::write(&partial, format!("{}\n", serde_json::json!(file)))
-        .and_then(|()| fs::rename(&partial, &path))
+    let path = saved.path.join(SHARD_FILE);
+    manifest::write(&saved.path, SHARD_FILE, format!("{}\n", serde_json::json!(file)).as_bytes())
         .map_err(|error| Failure::input_output(format!("cannot write {}: {error}", path.display())))
 }
 
 /// Merges the shards in these files, prints the report, and returns the hunt's exit code.
 pub(crate) fn merge(args: &MergeArgs, paths: &[PathBuf]) -> Result<u8, Failure> {
     let shards = shards::read_complete_set(paths, "hunts", read_shard)?;
-    let junit = args.junit.as_deref().map(JunitReport::create).transpose()?;
+    let junit = args.junit.as_deref().map(|path| JunitReport::create(path, paths)).transpose()?;
     let (_, first) = &shards[0];
     let runs = &first.identity.runs;
     let requested = Some(runs.end.saturating_sub(runs.start));

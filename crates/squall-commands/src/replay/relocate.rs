@@ -23,14 +23,7 @@ pub(super) fn relocate_plan_paths(plan: &mut Plan, file: &Path, is_of_run: bool)
         return Vec::new();
     };
     let mut moved = Vec::new();
-    let values = plan.knobs.iter_mut().flat_map(|(name, value)| match value {
-        value if name == CLUSTER => Vec::from_iter(value.get_mut("file")),
-        _ if !PATH_KNOBS.contains(&name.as_str()) => Vec::new(),
-        Value::Array(list) => list.iter_mut().collect(),
-        Value::Object(map) => map.values_mut().collect(),
-        value => vec![value],
-    });
-    for value in values {
+    for value in path_values(plan) {
         let old = value.as_str().map(Path::new).filter(|path| path.is_absolute());
         let new = old.and_then(|old| find_relocated_path(old, &home, is_of_run));
         if let Some(new) =
@@ -41,6 +34,17 @@ pub(super) fn relocate_plan_paths(plan: &mut Plan, file: &Path, is_of_run: bool)
         }
     }
     moved
+}
+
+/// Returns the values in a plan that may be paths.
+pub(crate) fn path_values(plan: &mut Plan) -> impl Iterator<Item = &mut Value> {
+    plan.knobs.iter_mut().flat_map(|(name, value)| match value {
+        value if name == CLUSTER => Vec::from_iter(value.get_mut("file")),
+        _ if !PATH_KNOBS.contains(&name.as_str()) => Vec::new(),
+        Value::Array(list) => list.iter_mut().collect(),
+        Value::Object(map) => map.values_mut().collect(),
+        value => vec![value],
+    })
 }
 
 /// Points a plan of servers at the cluster file that the user means, if that has been renamed or

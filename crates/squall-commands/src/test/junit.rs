@@ -1,19 +1,22 @@
 //! Implements `--junit FILE`, which writes test results as JUnit XML for CI servers. Each run or
 //! seed is a test case. A hunt is one too. Each of the user's tests that failed has a further case.
 
-use std::fs::{self, File};
 use std::io::{self, BufWriter, Write};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use quick_xml::Writer;
 use quick_xml::events::BytesText;
 use squall_history::strip_colors;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{escape_for_display, shell_quote};
+use squall_terminal::files::{self, OutputKind};
+use squall_terminal::out::{escape_for_display, print_stderr, shell_quote};
+use squall_terminal::stop;
 use squall_workbench::{CheckedRun, RunVerdict};
 use squall_world::Plan;
 
+use super::program::find_starter_script;
 use crate::cli::TestArgs;
 use crate::platform::failed_driver_tests;
 use crate::story;
@@ -43,16 +46,25 @@ pub(crate) struct DriverTest {
 /// The output file and the test cases collected for it.
 #[derive(Debug)]
 pub(crate) struct JunitReport {
-    path: PathBuf,
+    /// `None` in a report that is only rendered.
+    file: Option<ReportFile>,
     cases: Vec<TestCase>,
     /// The name of the cases, if their seeds are random. CI servers track a case by its name.
     stable_name: Option<&'static str>,
 }
 
-impl JunitReport {
-    /// Creates the file up front, so that errors are reported before anything runs. Until it is
-    /// written, it has one case with an error, which is what a test that cannot run leaves.
-    pub(crate) fn create(path: &Path) -> Result<Self, Failure> {
+/// The file of a report. If the command fails before writing it, it gets one case with an error,
+/// so that an earlier pass is not taken for the result.
+#[derive(Debug)]
+struct ReportFile {
+    path: PathBuf,
+    /// Whether the file held an earlier report, which an interruption must leave whole.
+    had_contents: bool,
+    is_settled: AtomicBool,
+}
+
+impl ReportFile {
+    fn write_error_case(&self) -> io::Result<()> {
         let unfinished = TestCase {
             seed: 0,
             test: None,
@@ -62,21 +74,52 @@ impl JunitReport {
             seconds: None,
         };
         let report =
-            Self { path: path.to_owned(), cases: vec![unfinished], stable_name: Some("start") };
+            JunitReport { file: None, cases: vec![unfinished], stable_name: Some("start") };
+        report.write_to(&self.path, "squall", RunVerdict::Unknown)
+    }
 
-        let written = File::create(path)
-            .and_then(|file| report.write_document("squall", RunVerdict::Unknown, file));
-        written.map_err(|error| {
-            Failure::cannot_create(format!("--junit: cannot create {}: {error}", path.display()))
-        })?;
-        Ok(Self { cases: Vec::new(), stable_name: None, ..report })
+    /// Returns whether Ctrl-C keeps the earlier report, and tells the user if it does.
+    fn keeps_earlier_report(&self) -> bool {
+        let is_kept = self.had_contents && stop::is_requested();
+        if is_kept {
+            let path = self.path.display();
+            print_stderr(&format!("squall: interrupted, so {path} still has the earlier report"));
+        }
+        is_kept
+    }
+}
+
+impl Drop for ReportFile {
+    fn drop(&mut self) {
+        if !*self.is_settled.get_mut() && !self.keeps_earlier_report() {
+            self.write_error_case().ok();
+        }
+    }
+}
+
+impl JunitReport {
+    /// Checks the file up front, so that errors are reported before anything runs.
+    pub(crate) fn create(path: &Path, inputs: &[PathBuf]) -> Result<Self, Failure> {
+        OutputKind::JUNIT.check(path, inputs)?;
+        let had_contents = files::has_contents(path);
+        let file = ReportFile { path: path.to_owned(), had_contents, is_settled: false.into() };
+
+        // If there is nothing to lose, even a killed command leaves a report.
+        if !had_contents && !files::is_stream(path) {
+            file.write_error_case().map_err(|error| {
+                let path = path.display();
+                Failure::cannot_create(format!("--junit: cannot create {path}: {error}"))
+            })?;
+        }
+        Ok(Self { file: Some(file), cases: Vec::new(), stable_name: None })
     }
 
     /// Like [`JunitReport::create`], for the value of `--junit`, if there is one. Unless the runs
     /// have fixed seeds, the cases are named after `verb`.
     pub(crate) fn from_args(args: &TestArgs, verb: &'static str) -> Result<Option<Self>, Failure> {
         let has_fixed_seeds = ["seed", "seeds", "runs"].iter().any(|id| args.given.contains(id));
-        let report = args.junit.as_deref().map(Self::create).transpose()?;
+        let create = |path| Self::create(path, &input_files(args));
+        let report = args.junit.as_deref().map(create).transpose()?;
         Ok(report.map(|it| Self { stable_name: (!has_fixed_seeds).then_some(verb), ..it }))
     }
 
@@ -122,12 +165,23 @@ impl JunitReport {
 
     /// Writes the file. `verdict` is the overall verdict of the test.
     pub(crate) fn write(&self, workload: &str, verdict: RunVerdict) -> Result<(), Failure> {
-        let failed = |error: io::Error| {
-            Failure::input_output(format!("cannot write {}: {error}", self.path.display()))
-        };
+        let file = self.file.as_ref().expect("a command's report has a file");
+        file.is_settled.store(true, Ordering::Relaxed);
+
+        // A failure is a result even if the search for more was interrupted.
+        let has_failed = matches!(verdict, RunVerdict::Broken | RunVerdict::NodeError);
+        if !has_failed && file.keeps_earlier_report() {
+            return Ok(());
+        }
+        self.write_to(&file.path, workload, verdict).map_err(|error| {
+            Failure::input_output(format!("cannot write {}: {error}", file.path.display()))
+        })
+    }
+
+    fn write_to(&self, path: &Path, workload: &str, verdict: RunVerdict) -> io::Result<()> {
         let mut text = Vec::new();
-        self.write_document(workload, verdict, &mut text).map_err(failed)?;
-        fs::write(&self.path, text).map_err(failed)
+        self.write_document(workload, verdict, &mut text)?;
+        files::replace(path, &text)
     }
 
     fn case_name(&self, index: usize) -> String {
@@ -191,6 +245,20 @@ impl JunitReport {
         out.write_all(b"\n")?;
         out.flush()
     }
+}
+
+/// Returns the files that the flags of a test or a hunt name as its inputs.
+fn input_files(args: &TestArgs) -> Vec<PathBuf> {
+    // `--bin` may start with the name of a node, and may be a directory with a script.
+    let programs = args
+        .bin
+        .iter()
+        .flat_map(|bin| [bin.as_str(), bin.split_once('=').map_or(bin.as_str(), |(_, file)| file)]);
+    let scripts = programs.clone().filter_map(|dir| find_starter_script(Path::new(dir)));
+
+    let others = args.words.iter().chain(&args.args).chain(&args.nodes_file).map(String::as_str);
+    let named = programs.chain(others).map(PathBuf::from);
+    named.chain(scripts).chain(args.cluster.clone()).filter(|path| path.is_file()).collect()
 }
 
 /// The test outcomes that JUnit defines.

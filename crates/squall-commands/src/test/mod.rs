@@ -18,10 +18,10 @@ mod sweep;
 mod values;
 mod warnings;
 
-use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
+use squall_workbench::manifest;
 use squall_workbench::workloads::WORKLOADS;
 use squall_workbench::{
     CheckedRun, MinimizeOptions, RunPurpose, RunVerdict, SavedRunDir, SharedLaunchers, Store,
@@ -285,7 +285,7 @@ fn save_results(plan: &Plan, run_dir: &SavedRunDir, checked: &CheckedRun) -> Res
     if let Some(typed) = CommandLine::current() {
         let line = typed.with_flag("--seed", &format!("0x{:x}", plan.seed)).to_line();
         // Failing to record the command is no reason to discard the run.
-        fs::write(run_dir.path.join(COMMAND_FILE), line + "\n").ok();
+        manifest::write(&run_dir.path, COMMAND_FILE, (line + "\n").as_bytes()).ok();
     }
     if let Err(missing) = platform::write_diagrams(run_dir, checked) {
         print_stderr(&format!("squall: {missing}"));

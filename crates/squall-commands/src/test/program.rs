@@ -63,7 +63,7 @@ pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
 
 /// Returns the node in a directory that `squall new` or `squall learn start` has made, unless it
 /// has nodes in several languages.
-fn find_starter_script(dir: &Path) -> Option<PathBuf> {
+pub(super) fn find_starter_script(dir: &Path) -> Option<PathBuf> {
     let [python, typescript, javascript] = ["node.py", "node.ts", "node.js"]
         .map(|name| Some(dir.join(name)).filter(|it| it.is_file()));
     // Beside `node.ts`, `node.js` is the compiler's output, which may be out of date.

@@ -15,6 +15,7 @@ use squall_check::kafka;
 use squall_view::{Conflict, DiagramKind, PICTURES, Page, Run};
 
 use super::{elle, independent, kafka_plots};
+use crate::saved::manifest::Additions;
 use crate::saved::store::SavedRunDir;
 use crate::search::pool::{Job, WorkerPool};
 use crate::verdict::check::CheckedRun;
@@ -39,10 +40,11 @@ impl SavedRunDir {
     /// # Errors
     /// Fails with the list of files that could not be written.
     pub fn write_diagrams(&self, checked: &CheckedRun) -> Result<(), DiagramErrors> {
-        let (run, mut missing) = self.load_run(checked);
-        missing.extend(self.write_standard_diagrams(&run));
+        let additions = &Additions::to(&self.path);
+        let (run, mut missing) = self.load_run(checked, additions);
+        missing.extend(self.write_standard_diagrams(&run, additions));
         let mut put = |file: String, bytes: Result<Vec<u8>, String>| {
-            let done = bytes.and_then(|bytes| self.write_file(&file, &bytes));
+            let done = bytes.and_then(|bytes| self.write_file(&file, &bytes, additions));
             missing.extend(done.err().map(|why| (file, why)));
         };
         for (file, text) in elle::cycle_reports(checked) {
@@ -89,13 +91,15 @@ impl SavedRunDir {
     fn load_run<'j>(
         &self,
         checked: &'j CheckedRun,
+        additions: &Additions,
     ) -> (Result<Run<'j>, String>, Vec<(String, String)>) {
         let (pages, drawn) = sync_channel::<Page>(1);
         thread::scope(|scope| {
             let drawing = scope.spawn(move || {
                 let draw = |page: Page| {
                     let bytes = page.draw().map_err(|error| error.to_string());
-                    let done = bytes.and_then(|bytes| self.write_file(&page.file(), &bytes));
+                    let done =
+                        bytes.and_then(|bytes| self.write_file(&page.file(), &bytes, additions));
                     done.err().map(|why| (page.file(), why))
                 };
                 drawn.into_iter().filter_map(draw).collect()
@@ -114,11 +118,15 @@ impl SavedRunDir {
     }
 
     /// Draws the standard diagrams on two threads. Returns those that failed, with the reasons.
-    fn write_standard_diagrams(&self, run: &Result<Run<'_>, String>) -> Vec<(String, String)> {
+    fn write_standard_diagrams(
+        &self,
+        run: &Result<Run<'_>, String>,
+        additions: &Additions,
+    ) -> Vec<(String, String)> {
         let draw = |job: &Job<'_>| {
             let (picture, run) = (&PICTURES[job.index()], run.as_ref().map_err(String::clone));
             let drawn = run.and_then(|run| render_diagram(picture, run));
-            let done = drawn.and_then(|bytes| self.write_file(picture.file, &bytes));
+            let done = drawn.and_then(|bytes| self.write_file(picture.file, &bytes, additions));
             Ok::<_, Infallible>(done.err().map(|why| (picture.file.to_owned(), why)))
         };
         let (mut missing, never) = (Vec::new(), AtomicBool::new(false));
@@ -127,14 +135,16 @@ impl SavedRunDir {
         missing
     }
 
-    fn write_file(&self, file: &str, bytes: &[u8]) -> Result<(), String> {
+    fn write_file(&self, file: &str, bytes: &[u8], additions: &Additions) -> Result<(), String> {
         let path = self.path.join(file);
         let dir = path.parent().map_or(Ok(()), fs::create_dir_all);
         dir.and_then(|()| fs::write(&path, bytes)).map_err(|error| {
             // Do not leave a partial file behind.
             fs::remove_file(&path).ok();
             error.to_string()
-        })
+        })?;
+        additions.add_bytes(file, bytes);
+        Ok(())
     }
 }
 

@@ -6,5 +6,6 @@ pub(crate) mod diagrams;
 mod elle;
 mod independent;
 mod kafka_plots;
+pub mod manifest;
 pub(crate) mod sequence;
 pub(crate) mod store;

@@ -14,6 +14,7 @@ use squall_history::formats;
 use squall_world::Plan;
 
 use crate::run::masking::{MaskedLines, mask_logs};
+use crate::saved::manifest::{self, Additions, RunLock};
 use crate::verdict::check::CheckedRun;
 
 /// The directory that holds all saved runs.
@@ -59,6 +60,8 @@ pub struct SavedRunDir {
     pub(crate) workload: String,
     /// The path of the directory.
     pub path: PathBuf,
+    /// `None` if the manifest could not be created. The run is saved all the same.
+    lock: Option<RunLock>,
 }
 
 impl Store {
@@ -101,7 +104,8 @@ impl Store {
             match fs::create_dir(&path) {
                 Ok(()) => {
                     let (root, workload) = (self.root.clone(), workload.to_owned());
-                    return Ok(SavedRunDir { root, workload, path });
+                    let lock = RunLock::create(&path).ok();
+                    return Ok(SavedRunDir { root, workload, path, lock });
                 }
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
                 Err(error) => return Err(StoreError::Create(path, error)),
@@ -138,7 +142,7 @@ impl SavedRunDir {
     /// # Errors
     /// If the file cannot be written.
     pub fn write_plan(&self, plan: &Plan) -> Result<(), StoreError> {
-        self.write("plan.json", &plan.to_json())
+        write(&Additions::to(&self.path), "plan.json", &plan.to_json())
     }
 
     /// Writes the history and results, appends the verdict to the trace, and updates the links.
@@ -149,16 +153,18 @@ impl SavedRunDir {
         let logs = self.path.join("node-logs");
         mask_logs(&logs).map_err(|error| StoreError::Write(logs, error))?;
 
+        let additions = Additions::to(&self.path);
         let history = &checked.history;
         let (edn, others) = squall_terminal::threads::join(
-            || self.write("history.edn", &formats::edn::write(history)),
+            || write(&additions, "history.edn", &formats::edn::write(history)),
             || {
-                self.write("history.txt", &squall_history::text::write(history))?;
-                write_results(&self.path, checked)
+                write(&additions, "history.txt", &squall_history::text::write(history))?;
+                add_results(&additions, checked)
             },
         );
         others.and(edn)?;
         self.append("trace.jsonl", &format!("{}\n", checked.verdict_line()))?;
+        additions.add_streams();
         self.mark_latest()
     }
 
@@ -169,13 +175,12 @@ impl SavedRunDir {
             .map_err(|error| StoreError::Write(path, error))
     }
 
-    /// Removes the files of a run that could not be saved.
+    /// Removes the files of a run that could not be saved. Any that the user has added remain.
     pub fn abandon(&self) {
-        fs::remove_dir_all(&self.path).ok();
-    }
-
-    fn write(&self, name: &str, text: &str) -> Result<(), StoreError> {
-        write(&self.path, name, text)
+        if let Some(lock) = &self.lock {
+            lock.release();
+        }
+        manifest::remove_unfinished(&self.path);
     }
 
     /// Makes this run the `latest` one.
@@ -201,14 +206,18 @@ impl SavedRunDir {
 /// # Errors
 /// If a file cannot be written.
 pub fn write_results(dir: &Path, checked: &CheckedRun) -> Result<(), StoreError> {
-    let edn = checked.results.to_edn_pretty();
-    write(dir, "results.edn", &format!("{}\n", edn.trim_end()))?;
-    write(dir, "results.json", &format!("{}\n", checked.results.to_json()))
+    add_results(&Additions::to(dir), checked)
 }
 
-fn write(dir: &Path, name: &str, text: &str) -> Result<(), StoreError> {
-    let path = dir.join(name);
-    fs::write(&path, text).map_err(|error| StoreError::Write(path, error))
+fn add_results(additions: &Additions, checked: &CheckedRun) -> Result<(), StoreError> {
+    let edn = checked.results.to_edn_pretty();
+    write(additions, "results.edn", &format!("{}\n", edn.trim_end()))?;
+    write(additions, "results.json", &format!("{}\n", checked.results.to_json()))
+}
+
+fn write(additions: &Additions, name: &str, text: &str) -> Result<(), StoreError> {
+    let written = additions.write(name, text.as_bytes());
+    written.map_err(|error| StoreError::Write(additions.dir.join(name), error))
 }
 
 /// Atomically points `link` at `target`.
@@ -218,7 +227,7 @@ fn replace_link(link: &Path, target: &Path) -> io::Result<()> {
     let mut fresh = link.as_os_str().to_owned();
     fresh.push(format!(".{}.{:?}", std::process::id(), thread::current().id()));
     let fresh = PathBuf::from(fresh);
-    rename_dir_at_link_path(link)?;
+    move_aside(link)?;
 
     // File systems without symbolic links differ in the error that they return.
     let created = std::os::unix::fs::symlink(target, &fresh)
@@ -228,16 +237,33 @@ fn replace_link(link: &Path, target: &Path) -> io::Result<()> {
     })
 }
 
-/// Archives and CI artifacts turn a link into a copy of its run. It is renamed rather than removed,
-/// since it may be the only copy.
+/// Renames whatever has a link's name without being a link to a run. Archives and CI artifacts turn
+/// a link into a copy of its run, and a store may be a directory with the user's own files.
 #[cfg(unix)]
-fn rename_dir_at_link_path(link: &Path) -> io::Result<()> {
-    if !link.symlink_metadata().is_ok_and(|data| data.is_dir()) {
+fn move_aside(link: &Path) -> io::Result<()> {
+    if link.symlink_metadata().is_err() || is_link_to_run(link) {
         return Ok(());
     }
     let mut names = (1..u32::MAX).map(|number| link.with_extension(format!("copy-{number}")));
     let free = names.find(|name| name.symlink_metadata().is_err());
     fs::rename(link, free.ok_or(io::ErrorKind::AlreadyExists)?)
+}
+
+/// Returns whether a symbolic link or a text file names a run, which may have been removed.
+#[cfg(unix)]
+fn is_link_to_run(link: &Path) -> bool {
+    const TARGET_BYTES_MAX: u64 = 4_096;
+    let read_text = || {
+        link.metadata().ok().filter(|file| file.is_file() && file.len() <= TARGET_BYTES_MAX)?;
+        Some(PathBuf::from(fs::read_to_string(link).ok()?.trim_end()))
+    };
+    let Some(target) = fs::read_link(link).ok().or_else(read_text) else { return false };
+
+    // The names of squall's and Maelstrom's runs start with a date.
+    let name = target.file_name().unwrap_or_default().as_encoded_bytes();
+    let has_date = name.get(..8).is_some_and(|date| date.iter().all(u8::is_ascii_digit));
+    let run = link.with_file_name(&target);
+    has_date || ["plan.json", manifest::FILE].iter().any(|name| run.join(name).is_file())
 }
 
 /// On platforms without symbolic links, writes the target's path to a regular file.

@@ -48,6 +48,7 @@ fn run_is_saved_completely_and_linked() {
             assert_eq!(fs::read_link(root.join(link)).unwrap(), target);
         }
         let files = [
+            ".squall-manifest",
             "history.edn",
             "history.txt",
             "latency-quantiles.png",

@@ -8,6 +8,7 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::{StatusLine, escape_for_display, print_stderr, print_stdout};
 use squall_terminal::stop;
 use squall_workbench::hunt::Limits;
+use squall_workbench::manifest::Additions;
 use squall_workbench::server_hunt::{ServerHunt, ServerRun};
 use squall_workbench::{RunVerdict, write_results};
 use squall_world::{Plan, ProcessPool};
@@ -185,6 +186,11 @@ fn shrink_and_save(
             squall_history::formats::edn::write(&best.checked.history),
         )?;
         write_results(&dir, &best.checked)?;
+        let additions = Additions::to(&saved.path);
+        for name in ["history.edn", "results.edn", "results.json"] {
+            additions.add_file(&format!("{UNREPEATED_DIR}/{name}"));
+        }
+
         let why = why.unwrap_or_default();
         return Ok(Err((
             dir,

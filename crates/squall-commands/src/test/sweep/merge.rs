@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde::de::DeserializeOwned;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stdout};
-use squall_workbench::{SavedRunDir, Store, workloads};
+use squall_workbench::{SavedRunDir, Store, manifest, workloads};
 
 use super::SAVED_MAX;
 use super::report::{SavedRun, SweepReport};
@@ -57,7 +57,8 @@ pub fn merge(args: &MergeArgs) -> Result<u8, Failure> {
     let unknown =
         || Failure::data(format!("the shards have the unknown workload {:?}", header.workload));
     let workload = workloads::find(&header.workload).ok_or_else(unknown)?.name;
-    let junit = args.junit.as_deref().map(JunitReport::create).transpose()?;
+    let inputs = Vec::from_iter(paths.iter().map(PathBuf::from));
+    let junit = args.junit.as_deref().map(|path| JunitReport::create(path, &inputs)).transpose()?;
     let store = Store::new(&args.store);
     let run_dir = store.create_run(workload, &run_dir_name())?;
     let (tally, mut runs) =
@@ -138,9 +139,14 @@ fn import_runs(store: &Store, workload: &str, runs: &mut [SavedRun]) -> Result<(
     Ok(worst.iter().try_for_each(SavedRunDir::mark_latest)?)
 }
 
-/// Copies a run's directory.
+/// Copies a run's directory. Its manifest is copied too, so the user's files remain the user's.
 pub(crate) fn copy_dir(from: &Path, to: &Path) -> io::Result<()> {
     fs::create_dir_all(to)?;
+    // CI artifacts omit hidden files. The copy then cannot be verified either.
+    if !from.join(manifest::FILE).exists() {
+        fs::remove_file(to.join(manifest::FILE)).ok();
+    }
+
     for entry in fs::read_dir(from)? {
         let entry = entry?;
         let (kind, target) = (entry.file_type()?, to.join(entry.file_name()));

@@ -14,7 +14,7 @@ use squall_terminal::exit::Failure;
 use squall_workbench::check_run;
 
 use super::report::SavedRun;
-use super::tally::{LineFileWriter, SeedEntry, file_write_error};
+use super::tally::{LineFileWriter, SeedEntry, add_to_manifest, file_write_error};
 use super::{TestRequest, json_start_line};
 use crate::shards::{FORMAT_VERSION, Identity, Shard, program_checksums};
 use crate::test::command_line::CommandLine;
@@ -80,6 +80,8 @@ impl ShardWriter {
         self.0.write(&json!(runs.iter().map(by_name).collect::<Vec<_>>()).to_string());
         self.0.finish()?;
         let path = self.0.path.with_file_name(FILE);
-        fs::rename(&self.0.path, &path).map_err(|error| file_write_error(&path, &error))
+        fs::rename(&self.0.path, &path).map_err(|error| file_write_error(&path, &error))?;
+        add_to_manifest(&path);
+        Ok(())
     }
 }

@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use squall_check::Verdict;
 use squall_terminal::exit::Failure;
+use squall_workbench::manifest::Additions;
 use squall_workbench::{RunVerdict, SeedResult, Summary};
 
 use super::SAVED_MAX;
@@ -93,6 +94,21 @@ impl LineFileWriter {
     pub(super) fn finish(&mut self) -> Result<(), Failure> {
         let flushed = self.failure.take().map_or_else(|| self.writer.flush(), Err);
         flushed.map_err(|error| file_write_error(&self.path, &error))
+    }
+}
+
+impl Drop for LineFileWriter {
+    /// Also lists the file of an interrupted sweep.
+    fn drop(&mut self) {
+        self.writer.flush().ok();
+        add_to_manifest(&self.path);
+    }
+}
+
+/// Lists a file of the sweep's directory, if it exists.
+pub(super) fn add_to_manifest(path: &Path) {
+    if let Some((dir, name)) = path.parent().zip(path.file_name()) {
+        Additions::to(dir).add_file(&name.to_string_lossy());
     }
 }
 
