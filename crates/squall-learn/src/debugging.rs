@@ -68,9 +68,10 @@ pub(crate) fn start(args: &StartArgs) -> Result<u8, Failure> {
     let marker =
         format!("# The lesson, and the number of its bug.\n{} {}\n", bug.base.name, bug.index);
     let mut files = new::support_files(program.language)?;
-    files.push((new::main_file(program.language)?, program.starter.to_owned()));
     files.push((MARKER_FILE, marker));
-    new::create_files(&dir, &files, program.language)?;
+    // The program comes last, since it would prevent another attempt after an interruption.
+    files.push((new::main_file(program.language)?, program.starter.to_owned()));
+    new::create_files(&dir, &files, program.language)?.0.keep();
 
     let dir_arg = dir.strip_prefix(&here).unwrap_or(&dir).to_string_lossy();
     print_stdout(&format_steps(bug, program.language, &shell_quote(&dir_arg))?).map(|()| 0)

@@ -92,27 +92,27 @@ pub(crate) fn start(lesson: &Lesson, dir: &Path, args: &StartArgs) -> Result<u8,
              directory with --dir DIR"
         )));
     }
+    let mut created = new::FileSet::default();
     if !is_exercise_dir(dir) {
-        new::create_file(
-            &dir.join(COMMANDS_FILE),
-            &commands_template(lesson, args.language.as_deref()),
-            false,
-        )?;
         let is_go = args.language.as_deref().and_then(new::language_name) == Some("go");
         let go_module =
             is_go.then(|| ("go.mod", format!("module {}\n\ngo 1.22\n", dir_name(lesson))));
         for (name, text) in go_module.into_iter().chain([(".gitignore", IGNORED_DIRS.to_owned())]) {
             if !dir.join(name).exists() {
-                new::create_file(&dir.join(name), &text, false)?;
+                created.add(&dir.join(name), &text, false)?;
             }
         }
+        // This file marks the directory as an exercise, so it follows the others.
+        let commands = commands_template(lesson, args.language.as_deref());
+        created.add(&dir.join(COMMANDS_FILE), &commands, false)?;
     }
     let path = |stage: &Lesson| format!("spec/{}.md", stage.name);
     for stage in stages[..=position].iter().filter(|it| !dir.join(path(it)).exists()) {
         let spec = stage.file(SPEC_FILE).map_or_else(|| render_spec(stage), str::to_owned);
-        new::create_file(&dir.join(path(stage)), &spec, false)?;
+        created.add(&dir.join(path(stage)), &spec, false)?;
     }
     write_current_lesson(dir, lesson)?;
+    created.keep();
     let mut text = String::new();
     let summary = format!(
         "Stage {} of {}: {}. Write a program that meets the specification in {}, and make sure \

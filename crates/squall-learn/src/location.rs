@@ -7,6 +7,7 @@ use crate::course::{HiddenBug, Lesson, LessonMetadata, lessons};
 use crate::working_dir;
 use crate::{debugging, from_scratch, new};
 use squall_terminal::exit::Failure;
+use squall_terminal::files;
 
 /// The file that names the current lesson of a directory that serves several.
 const CURRENT_LESSON_FILE: &str = "squall-session.txt";
@@ -124,7 +125,7 @@ pub(crate) fn read_current_lesson(dir: &Path) -> Option<&'static Lesson> {
 
 pub(crate) fn write_current_lesson(dir: &Path, lesson: &Lesson) -> Result<(), Failure> {
     let text = format!("# The session that `squall learn check` tests.\n{}\n", lesson.name);
-    fs::write(dir.join(CURRENT_LESSON_FILE), text).map_err(|error| {
+    files::replace(&dir.join(CURRENT_LESSON_FILE), text.as_bytes()).map_err(|error| {
         Failure::input_output(format!("cannot write {CURRENT_LESSON_FILE}: {error}"))
     })
 }
@@ -144,7 +145,7 @@ pub(crate) fn mark_lesson_dir(
     if dir.parent() != Some(course_dir) {
         text.push_str(&format!("{OWN_PROGRESS_LINE}\n"));
     }
-    fs::write(dir.join(LESSON_FILE), text)
+    files::replace(&dir.join(LESSON_FILE), text.as_bytes())
         .map_err(|error| Failure::input_output(format!("cannot write {LESSON_FILE}: {error}")))
 }
 

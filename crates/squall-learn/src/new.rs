@@ -7,6 +7,7 @@
 //! `LANGUAGES` describes how each language is built and run.
 
 mod clusters;
+mod file_set;
 mod go_version;
 mod interpreter;
 mod node_project;
@@ -15,11 +16,9 @@ mod programs;
 mod rust_build;
 mod rust_project;
 
-use std::fs::{self, OpenOptions};
-use std::io::{ErrorKind, Write};
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
+pub(crate) use self::file_set::{FileSet, create_file, is_unchanged};
 pub(crate) use self::interpreter::replace_missing_interpreter;
 pub(crate) use self::node_project::{
     build, create_files, detect_language, find_main_file, language_name, main_file, support_files,
@@ -254,10 +253,7 @@ pub fn run(args: &NewArgs) -> Result<u8, Failure> {
     files.extend((language.support_files)());
     files.push(("README.md", render_readme(language, starter)));
     let names: Vec<_> = files.iter().map(|(name, _)| *name).collect();
-    ensure_files_absent(&dir, &names)?;
-    for (name, text) in &files {
-        create_file(&dir.join(name), text, language.is_executable && *name == language.main_file)?;
-    }
+    create_files(&dir, &files, language.name)?.0.keep();
     print_stdout(&format_next_steps(language, starter, &dir, &names))?;
     Ok(0)
 }
@@ -294,19 +290,6 @@ fn format_next_steps(language: &Language, starter: &Starter, dir: &Path, names: 
         write_paragraph(0, language.alternative_hint, &mut text);
     }
     text
-}
-
-/// Fails if any of the files already exists, so that nothing is overwritten.
-fn ensure_files_absent(dir: &Path, names: &[&str]) -> Result<(), Failure> {
-    let mut paths = names.iter().map(|name| dir.join(name));
-    match paths.find(|path| path.symlink_metadata().is_ok()) {
-        None => Ok(()),
-        Some(path) => Err(Failure::cannot_create(format!(
-            "{} already exists, so nothing was written; choose a different directory with --dir \
-             DIR",
-            path.display()
-        ))),
-    }
 }
 
 fn unknown_name_error(
@@ -391,28 +374,6 @@ fn format_commands(language: &Language, starter: &Starter, nodes: u8) -> String 
     // The recovery time is long enough for the faults that the user will add next.
     let load = format!("--node-count {nodes} --time-limit 5 --recovery 5");
     format!("{build_command}squall test -w {workload} --bin {program} \\\n  {load}")
-}
-
-/// Creates a new file and its parent directories. Fails if the file exists.
-///
-/// A `go.mod` file gets the installed version of Go.
-pub(crate) fn create_file(path: &Path, text: &str, is_program: bool) -> Result<(), Failure> {
-    let failed = |error: std::io::Error| {
-        let what = format!("cannot write {}: {error}", path.display());
-        match error.kind() {
-            ErrorKind::StorageFull => Failure::input_output(what),
-            _ => Failure::cannot_create(what),
-        }
-    };
-    if let Some(dir) = path.parent() {
-        fs::create_dir_all(dir).map_err(failed)?;
-    }
-    let mode = if is_program { 0o777 } else { 0o666 };
-    let mut file =
-        OpenOptions::new().write(true).create_new(true).mode(mode).open(path).map_err(failed)?;
-
-    let manifest = path.ends_with("go.mod").then(|| go_version::declare_installed(text));
-    file.write_all(manifest.as_deref().unwrap_or(text).as_bytes()).map_err(failed)
 }
 
 /// Returns a directory named after the workload, adding `-node` if that name is already a run

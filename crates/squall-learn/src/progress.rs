@@ -12,6 +12,7 @@ use std::path::{Path, PathBuf};
 
 use crate::course::{Lesson, lessons, sessions};
 use squall_terminal::exit::Failure;
+use squall_terminal::files;
 
 pub(crate) const PROGRESS_FILE: &str = "squall-progress.txt";
 const FILE_HEADER: &str =
@@ -100,7 +101,7 @@ impl Progress {
                 text.push_str(&format!("{name} {stars} {PARTIAL_WORD}\n"));
             }
         }
-        fs::write(&self.path, text).map_err(|error| {
+        files::replace(&self.path, text.as_bytes()).map_err(|error| {
             Failure::input_output(format!("cannot write {}: {error}", self.path.display()))
         })
     }

@@ -1,10 +1,10 @@
 //! `squall learn storm`: saves the faults with which a learner exposed a buggy node, and tests the
 //! learner's own program against them from then on.
 
-use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
+use squall_terminal::files;
 use squall_workbench::{RunVerdict, check_run, check_saved_run};
 use squall_world::{ClockKind, Plan};
 
@@ -54,7 +54,7 @@ pub(crate) fn run(args: &SaveFaultsArgs) -> Result<u8, Failure> {
     }
     let path = place.dir.join(PLAN_FILE);
     let earlier = if path.exists() { ", replacing the previous file" } else { "" };
-    fs::write(&path, without_node_settings(&plan).to_json())
+    files::replace(&path, without_node_settings(&plan).to_json().as_bytes())
         .map_err(|why| Failure::input_output(format!("cannot write {}: {why}", path.display())))?;
     let mut text = String::new();
     let message = format!(

@@ -105,8 +105,9 @@ fn create_node(
     let mut files = new::support_files(language)?;
     files.push((new::main_file(language)?, source.to_owned()));
     files.push(("README.md", readme));
-    let names = new::create_files(&dir, &files, language)?;
+    let (created, names) = new::create_files(&dir, &files, language)?;
     mark_lesson_dir(&dir, lesson, &course_dir)?;
+    created.keep();
 
     let dir_arg = dir.strip_prefix(&here).unwrap_or(&dir).to_string_lossy();
     let dir_arg = shell_quote(&dir_arg);

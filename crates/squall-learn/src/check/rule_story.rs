@@ -1,10 +1,10 @@
 //! Saves the recording of a broken rule, and tells its story.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use squall_commands::debug::{RULE_FILE, explain_refusal};
 use squall_debugger::{Debugger, RecordingError};
+use squall_terminal::files;
 use squall_terminal::out::{Painter, escape_for_display, write_paragraph};
 use squall_workbench::{Store, write_event_sequence};
 
@@ -20,7 +20,7 @@ pub(crate) fn record(violation: &Violation) -> Result<Debugger, RecordingError> 
     let recording = violation.run.as_ref().ok_or(RecordingError::RealTime)?.record(&[])?;
     let saved = Store::new("store")
         .create()
-        .and_then(|()| fs::write(recording_path(), recording.to_json()));
+        .and_then(|()| files::replace(&recording_path(), recording.to_json().as_ref()));
     saved.map_err(|error| {
         RecordingError::Failed(format!("cannot write {}: {error}", recording_path().display()))
     })?;

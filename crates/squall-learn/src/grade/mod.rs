@@ -48,7 +48,7 @@ pub(crate) fn run(args: &GradeArgs) -> Result<u8, Failure> {
     if submissions.is_empty() {
         return Err(Failure::no_input("there is nothing to grade; name the students' directories"));
     }
-    let reports = ReportFiles::create(args)?;
+    let reports = ReportFiles::check(args, &submissions)?;
     let typed_seed = args.seed.clone().unwrap_or_else(|| format!("{seed:#x}"));
     print_stderr(&format!(
         "squall: grading with --seed {typed_seed}; this runs the students' code as you"

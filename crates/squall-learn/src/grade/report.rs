@@ -1,13 +1,14 @@
 //! The grades as lines in the terminal, as CSV and as JUnit XML.
 
-use std::fs::File;
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use quick_xml::Writer;
 use quick_xml::events::BytesText;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{COLUMNS, Painter, escape_for_display, write_paragraph};
+use squall_terminal::files::{self, OutputKind};
+use squall_terminal::out::{COLUMNS, Painter, escape_for_display, print_stderr, write_paragraph};
+use squall_terminal::stop;
 
 use super::checking::Grade;
 use super::discovery::Submission;
@@ -19,36 +20,61 @@ const REASON_CHARS_MAX: usize = 300;
 
 type Row<'s> = (&'s Submission, Grade);
 
-/// The output files. They are created first, so that a wrong path does not waste the grading.
-pub(super) struct ReportFiles {
-    csv: Option<(PathBuf, File)>,
-    junit: Option<(PathBuf, File)>,
+/// The output files. They are checked first, so that a wrong path does not waste the grading.
+pub(super) struct ReportFiles<'a> {
+    csv: Option<&'a Path>,
+    junit: Option<&'a Path>,
 }
 
-impl ReportFiles {
-    pub(super) fn create(args: &GradeArgs) -> Result<Self, Failure> {
-        let create = |path: &PathBuf| match File::create(path) {
-            Ok(file) => Ok((path.clone(), file)),
-            Err(error) => {
-                Err(Failure::cannot_create(format!("cannot create {}: {error}", path.display())))
+impl<'a> ReportFiles<'a> {
+    pub(super) fn check(args: &'a GradeArgs, submissions: &[Submission]) -> Result<Self, Failure> {
+        let csv = args.csv.as_deref();
+        let junit = args.junit.as_deref();
+        if let Some((csv, junit)) = csv.zip(junit)
+            && files::is_same(csv, junit)
+            && !files::is_stream(csv)
+        {
+            return Err(Failure::usage("--csv and --junit name the same file"));
+        }
+
+        let mut inputs = Vec::new();
+        for candidate in submissions.iter().flat_map(|submission| &submission.candidates) {
+            inputs.extend(candidate.program.iter().map(|program| candidate.place.join(program)));
+            inputs.push(candidate.place.clone());
+        }
+        for (path, kind) in [(csv, OutputKind::GRADES), (junit, OutputKind::JUNIT)] {
+            if let Some(path) = path {
+                kind.check(path, &inputs)?;
             }
-        };
-        let (csv, junit) = (args.csv.as_ref().map(create), args.junit.as_ref().map(create));
-        Ok(Self { csv: csv.transpose()?, junit: junit.transpose()? })
+        }
+        Ok(Self { csv, junit })
     }
 
     pub(super) fn write(self, grades: &[Row<'_>], seed: u64) -> Result<(), Failure> {
-        let failed = |path: &Path, error: io::Error| {
-            Failure::input_output(format!("cannot write {}: {error}", path.display()))
-        };
-        if let Some((path, file)) = self.csv {
-            write_csv(file, grades, seed).map_err(|error| failed(&path, error))?;
+        if let Some(path) = self.csv {
+            write_report(path, &|bytes| write_csv(bytes, grades, seed))?;
         }
-        if let Some((path, file)) = self.junit {
-            write_junit(file, grades).map_err(|error| failed(&path, error))?;
+        if let Some(path) = self.junit {
+            write_report(path, &|bytes| write_junit(bytes, grades))?;
         }
         Ok(())
     }
+}
+
+/// Writes a file, unless that would replace earlier grades with those of an interrupted command.
+fn write_report(
+    path: &Path,
+    render: &dyn Fn(&mut Vec<u8>) -> io::Result<()>,
+) -> Result<(), Failure> {
+    let name = path.display();
+    if stop::is_requested() && files::has_contents(path) {
+        print_stderr(&format!("squall: interrupted, so {name} still has the earlier grades"));
+        return Ok(());
+    }
+
+    let mut bytes = Vec::new();
+    let written = render(&mut bytes).and_then(|()| files::replace(path, &bytes));
+    written.map_err(|error| Failure::input_output(format!("cannot write {name}: {error}")))
 }
 
 /// Formats a grade, with room for this many characters of the student's and the lesson's name.
@@ -108,7 +134,7 @@ fn lesson_name(submission: &Submission) -> &'static str {
     submission.lesson.map_or("", |lesson| lesson.name)
 }
 
-fn write_csv(mut file: File, grades: &[Row<'_>], seed: u64) -> io::Result<()> {
+fn write_csv(file: &mut Vec<u8>, grades: &[Row<'_>], seed: u64) -> io::Result<()> {
     // Without a byte order mark, Excel misreads UTF-8.
     file.write_all("\u{feff}".as_bytes())?;
     let mut csv = csv::Writer::from_writer(file);
@@ -152,7 +178,7 @@ fn escape_spreadsheet_cell(text: &str) -> String {
     if text.starts_with(|first: char| !first.is_alphabetic()) { format!("'{text}") } else { text }
 }
 
-fn write_junit(mut file: File, grades: &[Row<'_>]) -> io::Result<()> {
+fn write_junit(file: &mut Vec<u8>, grades: &[Row<'_>]) -> io::Result<()> {
     file.write_all(b"<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n")?;
     let tests = grades.len().to_string();
     let failures = count_grades(grades, |grade| !grade.is_complete()).to_string();
@@ -174,7 +200,10 @@ fn write_junit(mut file: File, grades: &[Row<'_>]) -> io::Result<()> {
     xml.into_inner().write_all(b"\n")
 }
 
-fn write_test_case(xml: &mut Writer<File>, (submission, grade): &Row<'_>) -> io::Result<()> {
+fn write_test_case(
+    xml: &mut Writer<&mut Vec<u8>>,
+    (submission, grade): &Row<'_>,
+) -> io::Result<()> {
     let student = escape_for_display(&submission.student);
     let time = format!("{:.3}", grade.elapsed.as_secs_f64());
     let file = escape_for_display(&grade.file);
@@ -193,7 +222,7 @@ fn write_test_case(xml: &mut Writer<File>, (submission, grade): &Row<'_>) -> io:
 }
 
 /// A provisional completion is a skipped test, which JUnit counts neither as passed nor as failed.
-fn write_test_outcome(xml: &mut Writer<File>, grade: &Grade) -> io::Result<()> {
+fn write_test_outcome(xml: &mut Writer<&mut Vec<u8>>, grade: &Grade) -> io::Result<()> {
     let provisional = grade.provisional_stars();
     let note =
         format!("skipped: {}; provisional stars: {provisional} of {}", grade.skipped, grade.stars);

@@ -3,10 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
-use super::{
-    GO_MOD, PACKAGE_JSON, TSCONFIG, create_file, ensure_files_absent, missing_language_error,
-    unknown_name_error,
-};
+use super::{FileSet, GO_MOD, PACKAGE_JSON, TSCONFIG, missing_language_error, unknown_name_error};
 use crate::cli::NewArgs;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
@@ -170,10 +167,7 @@ fn create_files(
     commands: &[String],
 ) -> Result<u8, Failure> {
     let names: Vec<_> = files.iter().map(|(name, _)| name.as_str()).collect();
-    ensure_files_absent(dir, &names)?;
-    for (name, text) in files {
-        create_file(&dir.join(name), text, text.starts_with("#!"))?;
-    }
+    FileSet::create(dir, files, |_, text| text.starts_with("#!"))?.keep();
     let (dir, mut text) = (dir.to_string_lossy(), String::new());
     write_paragraph(
         0,

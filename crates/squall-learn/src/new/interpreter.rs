@@ -13,9 +13,13 @@ use crate::tools::is_in_path;
 /// is left unchanged, since the learner may still use it on the other machine.
 pub(super) fn runnable_script(script: &Path) -> Result<PathBuf, Failure> {
     let text = fs::read_to_string(script).unwrap_or_default();
-    let Some(repaired) = replace_missing_interpreter(script, &text) else {
-        return Ok(script.to_owned());
-    };
+
+    // A byte order mark hides the `#!` line. Editors that write one also end lines with CRLF.
+    let unmarked = text.strip_prefix('\u{feff}').filter(|rest| rest.starts_with("#!"));
+    let unmarked = unmarked.map(|rest| rest.replace("\r\n", "\n"));
+    let has_mark = unmarked.is_some();
+    let replaced = replace_missing_interpreter(script, unmarked.as_deref().unwrap_or(&text));
+    let Some(repaired) = replaced.or(unmarked) else { return Ok(script.to_owned()) };
 
     let name = script.file_name().unwrap_or_default().to_string_lossy();
     let copy = script.with_file_name(format!(".local-{name}"));
@@ -24,14 +28,17 @@ pub(super) fn runnable_script(script: &Path) -> Result<PathBuf, Failure> {
     // `squall learn watch` would take a newer file for an edit.
     File::options().write(true).open(&copy)?.set_modified(script.metadata()?.modified()?)?;
 
-    let (problem, remedy) = match text.starts_with("#!") {
-        true => (format!("The interpreter of {name} is not installed"), "change its first line to"),
-        false => (format!("{name} has no #! line"), "add this first line"),
+    let line = repaired.lines().next().unwrap_or_default();
+    let (problem, remedy) = if has_mark {
+        (format!("{name} starts with a byte order mark"), "save it as UTF-8 without BOM".to_owned())
+    } else if text.starts_with("#!") {
+        let problem = format!("The interpreter of {name} is not installed");
+        (problem, format!("change its first line to: {line}"))
+    } else {
+        (format!("{name} has no #! line"), format!("add this first line: {line}"))
     };
     print_stderr(&format!(
-        "{problem}, so this check runs a copy, .local-{name}.\n\
-         To run {name} itself, {remedy}: {}\n",
-        repaired.lines().next().unwrap_or_default()
+        "{problem}, so this check runs a copy, .local-{name}.\nTo run {name} itself, {remedy}\n"
     ));
     Ok(copy)
 }

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use super::interpreter::runnable_script;
-use super::{LANGUAGES, Language, create_file, ensure_files_absent, unknown_name_error};
+use super::{FileSet, LANGUAGES, Language, unknown_name_error};
 use crate::tools::{self, GO, NPM, compile};
 use squall_commands::test::outdated_nodejs_version;
 use squall_terminal::exit::Failure;
@@ -32,25 +32,25 @@ pub(crate) fn main_file(name: &str) -> Result<&'static str, Failure> {
     Ok(find_language(name)?.main_file)
 }
 
-/// Writes files to a directory that contains none of them yet. Returns their names, joined for use
-/// in a sentence.
+/// Writes files to a directory that contains none of them yet. Also returns their names, joined for
+/// use in a sentence.
 pub(crate) fn create_files(
     dir: &Path,
     files: &[(&'static str, String)],
     name: &str,
-) -> Result<String, Failure> {
+) -> Result<(FileSet, String), Failure> {
     let language = find_language(name)?;
+    let is_program =
+        |name: &Path, _: &str| language.is_executable && name == Path::new(language.main_file);
+    let created = FileSet::create(dir, files, is_program)?;
+
     let names: Vec<_> = files.iter().map(|(name, _)| *name).collect();
-    ensure_files_absent(dir, &names)?;
-    for (name, text) in files {
-        create_file(&dir.join(name), text, language.is_executable && *name == language.main_file)?;
-    }
     let (last, others) = names.split_last().unwrap_or((&"nothing", &[]));
-    Ok(if others.is_empty() {
-        (*last).to_owned()
-    } else {
-        format!("{} and {last}", others.join(", "))
-    })
+    let names = match others {
+        [] => (*last).to_owned(),
+        _ => format!("{} and {last}", others.join(", ")),
+    };
+    Ok((created, names))
 }
 
 /// Finds the main source file in a directory, preferring the newest if there are several.
@@ -112,7 +112,10 @@ mod tests {
         let scratch = tempfile::tempdir().expect("a temporary directory");
         let dir = scratch.path().join("files");
         assert_eq!(find_main_file(&dir), None);
-        create_files(&dir, &[("node.ts", "#!/bin/sh\n".to_owned())], "typescript").unwrap();
+        create_files(&dir, &[("node.ts", "#!/bin/sh\n".to_owned())], "typescript")
+            .unwrap()
+            .0
+            .keep();
         let found = (detect_language(&dir), build(&dir.join("node.ts")).unwrap());
         assert_eq!(found, (Some("typescript"), dir.join("node.ts")));
         assert_eq!(language_name("Py"), Some("python"));

@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use super::{PACKAGE_JSON, TSCONFIG, create_file, ensure_files_absent, missing_language_error};
+use super::{FileSet, PACKAGE_JSON, TSCONFIG, missing_language_error};
 use crate::cli::NewArgs;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
@@ -108,10 +108,7 @@ impl ProgramTemplate {
             files.push(("tsconfig.json", of_this(TSCONFIG)));
         }
         let dir = args.dir.clone().unwrap_or_else(|| PathBuf::from(self.name));
-        ensure_files_absent(&dir, &files.iter().map(|(name, _)| *name).collect::<Vec<_>>())?;
-        for (name, text) in &files {
-            create_file(&dir.join(name), text, *name == main)?;
-        }
+        FileSet::create(&dir, &files, |name, _| name.as_os_str() == main)?.keep();
         let dir = dir.to_string_lossy();
         let dir = shell_quote(&dir);
         let mut text = String::new();

@@ -7,6 +7,8 @@
 use std::path::Path;
 use std::{fs, io};
 
+use squall_terminal::files;
+
 pub(super) const LIBRARY_FILE: &str = "src/squall.rs";
 pub(super) const MANIFEST_FILE: &str = "Cargo.toml";
 
@@ -32,7 +34,7 @@ pub(super) fn add_missing_library(project: &Path) -> io::Result<()> {
         added.push_str(&crate_dependency("squall-stdio")?);
     } else if has_crates && !manifest.contains("[lib]") && program.contains("squall::run::<") {
         if !project.join(LIBRARY_FILE).exists() {
-            fs::write(project.join(LIBRARY_FILE), LIBRARY)?;
+            files::replace(&project.join(LIBRARY_FILE), LIBRARY.as_bytes())?;
         }
         manifest.push_str(&format!("\n[lib]\nname = \"squall\"\npath = {LIBRARY_FILE:?}\n"));
         if !manifest.replace("serde_", "").contains("serde") {
@@ -43,7 +45,8 @@ pub(super) fn add_missing_library(project: &Path) -> io::Result<()> {
     }
 
     let dependencies = format!("{DEPENDENCIES_HEADER}{added}");
-    fs::write(project.join(MANIFEST_FILE), manifest.replacen(DEPENDENCIES_HEADER, &dependencies, 1))
+    let manifest = manifest.replacen(DEPENDENCIES_HEADER, &dependencies, 1);
+    files::replace(&project.join(MANIFEST_FILE), manifest.as_bytes())
 }
 
 /// Takes a crate from the source tree of this binary. The crates are not in any registry.

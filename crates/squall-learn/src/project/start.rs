@@ -27,7 +27,10 @@ pub(crate) fn start(lesson: &Lesson, session: Session, args: &StartArgs) -> Resu
     let obstacle = match previous {
         Some(other) if other.dir_name() != lesson.dir_name() => Some("another project"),
         Some(_) => None,
-        None => files.keys().copied().find(|name| is_present(name)),
+        // An interrupted start may have left some of the files.
+        None => files.iter().find_map(|(name, text)| {
+            (is_present(name) && !new::is_unchanged(&dir.join(name), text)).then_some(*name)
+        }),
     };
     if let Some(obstacle) = obstacle {
         return Err(Failure::cannot_create(format!(
@@ -35,12 +38,14 @@ pub(crate) fn start(lesson: &Lesson, session: Session, args: &StartArgs) -> Resu
              directory with --dir DIR"
         )));
     }
+    let mut created = new::FileSet::default();
     let mut added = Vec::new();
     for (name, text) in files.iter().filter(|(name, _)| !is_present(name)) {
-        new::create_file(&dir.join(name), text, false)?;
+        created.add(&dir.join(name), text, false)?;
         added.push(*name);
     }
     write_current_lesson(&dir, lesson)?;
+    created.keep();
 
     let before = session.project_sessions().take_while(|it| it.name != lesson.name).last();
     let mut summary = match (previous, before) {

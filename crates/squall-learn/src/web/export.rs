@@ -6,6 +6,7 @@ use std::fs;
 use std::path::Path;
 
 use squall_terminal::exit::{ENVIRONMENT, Failure};
+use squall_terminal::files;
 use squall_terminal::out::{StatusLine, escape_for_display, print_stderr, print_stdout};
 
 use super::recordings::{RUNS_DIR, Recording, record_demos};
@@ -110,8 +111,8 @@ fn write_pages(dir: &Path, site: Site<'_>) -> Result<(), Failure> {
 
 fn write_file(dir: &Path, name: &str, text: &str) -> Result<(), Failure> {
     let path = dir.join(name);
-    let written =
-        fs::create_dir_all(path.parent().unwrap_or(dir)).and_then(|()| fs::write(&path, text));
+    let written = fs::create_dir_all(path.parent().unwrap_or(dir))
+        .and_then(|()| files::replace(&path, text.as_bytes()));
     written.map_err(|error| {
         Failure::cannot_create(format!("cannot write {}: {error}", path.display()))
     })
