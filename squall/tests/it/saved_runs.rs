@@ -8,7 +8,8 @@ use crate::shell::{CommandOutput, SQUALL, Shell};
 
 const RUN: &str = "test -w broadcast --time-limit 20 --nemesis partition,kill --seed 7";
 
-const FILES: [&str; 15] = [
+const FILES: [&str; 16] = [
+    ".squall-manifest",
     "command.txt",
     "history.edn",
     "history.txt",
@@ -109,7 +110,7 @@ fn run_is_saved_even_if_its_diagrams_do_not_fit() {
 }
 
 /// Runs a command with files limited to `blocks` blocks, to simulate a full disk.
-fn run_with_file_size_limit(shell: &Shell, blocks: u32, line: &str) -> CommandOutput {
+pub(crate) fn run_with_file_size_limit(shell: &Shell, blocks: u32, line: &str) -> CommandOutput {
     let script = format!("trap '' XFSZ; ulimit -f {blocks}; exec \"$0\" \"$@\"");
     let mut command = Command::new("sh");
     command.args(["-c", &script, SQUALL]).args(line.split_whitespace());

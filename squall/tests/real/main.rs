@@ -52,6 +52,7 @@ mod hunt_faults;
 mod hunt_findings;
 mod hunts;
 mod injected_bugs;
+mod kept_files;
 mod keys_over_http;
 mod languages;
 #[cfg(target_os = "linux")]
