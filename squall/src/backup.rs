@@ -1,116 +1,195 @@
 //! `squall backup` and `squall restore`. A backup is a snapshot of any system, or the keys of a
 //! store as Redis commands.
 
-use std::fs::{self, File};
-use std::io::{self, BufWriter, ErrorKind};
+use std::fs::File;
+use std::io::{self, BufWriter, ErrorKind, Read};
 use std::path::Path;
 
-use squall_cluster::operations::{self, ADDRESS_HINT, Session};
+use squall_cluster::operations::{self, ADDRESS_HINT, BackupInput, BackupOutput, Session};
 use squall_cluster::{make_new_files_private, read_passwords, resolve_address};
 use squall_raft_kv::backup::{self, Target};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{format_thousands, print_stdout, shell_quote};
+use squall_terminal::out::{format_thousands, pluralize, print_stderr, print_stdout, shell_quote};
 
 use crate::cli::{BackupArgs, RestoreArgs, StoreArgs};
-use crate::systems::{RESCUE_READERS, SYSTEMS};
+use crate::systems::{CONTENT_CHECKERS, RESCUE_READERS, SYSTEMS};
 
-/// Writes the backup under a temporary name, and renames it once it is complete and durable.
+/// What a new backup contains.
+enum Contents {
+    Snapshot { system: &'static str, bytes: u64 },
+    Keys(u64),
+}
+
+/// Writes the backup under a temporary name, and renames it once it is durable and has been read
+/// back.
 pub(crate) fn run_backup(args: &BackupArgs) -> Result<u8, Failure> {
-    make_new_files_private();
-    let name = args.file.display().to_string();
-    let name = shell_quote(&name);
-    if args.file.exists() {
-        return Err(Failure::cannot_create(format!(
-            "{name} already exists; choose a new file name"
-        )));
+    if args.verify {
+        return run_verify(&args.file);
     }
-    let mut part = args.file.clone().into_os_string();
-    part.push(".part");
-    let part = Path::new(&part);
-    let (contents, flags) =
-        write_backup(args, part).inspect_err(|_| drop(fs::remove_file(part)))?;
-    let failed = |error: io::Error| Failure::cannot_create(format!("{name}: {error}"));
-    fs::rename(part, &args.file).map_err(failed)?;
-    // The rename is durable only once the directory has been synced.
-    let directory = args.file.parent().filter(|parent| !parent.as_os_str().is_empty());
-    File::open(directory.unwrap_or(Path::new("."))).and_then(|it| it.sync_all()).map_err(failed)?;
+    make_new_files_private();
+    let name = quote_path(&args.file);
+    let unwritable = |error| Failure::cannot_create(format!("{name}: {error}"));
+
+    check_destination(args)?;
+    let output = BackupOutput::create(&args.file).map_err(unwritable)?;
+    let contents = write_backup(args, &output)?;
+    read_back(output.sync_and_rewind().map_err(unwritable)?, &contents).map_err(|error| {
+        let text = format!("{name} was not written, because reading it back failed: {error}");
+        Failure::input_output(text)
+    })?;
+
+    // The destination may have appeared while the backup was being written.
+    check_destination(args)?;
+    output.publish(args.replace).map_err(unwritable)?;
+    BackupOutput::sync_name(&args.file).map_err(|error| {
+        let text = format!("{name} was written, but may not survive a power failure: {error}");
+        Failure::input_output(text)
+    })?;
+
+    let (contents, flags) = match contents {
+        Contents::Snapshot { system, bytes } => {
+            (format!("a snapshot of {system} ({} bytes)", format_thousands(bytes)), "--data DIR")
+        }
+        Contents::Keys(count) => (pluralize(count, "key"), "--at HOST:PORT"),
+    };
     print_stdout(&format!(
         "{name} contains {contents}.\nTo restore it: squall restore {name} {flags}"
     ))
     .map(|()| 0)
 }
 
-/// Writes the kind of backup that the source provides. Returns a description of its contents, and
-/// the flags that restore it.
-fn write_backup(args: &BackupArgs, path: &Path) -> Result<(String, &'static str), Failure> {
+/// Fails if the destination exists, unless it is a backup that may be replaced. No input of this
+/// command is a backup, so none is ever replaced.
+fn check_destination(args: &BackupArgs) -> Result<(), Failure> {
+    let Ok(metadata) = args.file.symlink_metadata() else { return Ok(()) };
+    let is_export =
+        || File::open(&args.file).and_then(|mut file| backup::has_end_marker(&mut file));
+    let problem = if !metadata.is_file() {
+        "already exists, and is not a regular file; choose a new file name"
+    } else if !operations::is_snapshot(&args.file) && !is_export().unwrap_or(false) {
+        "already exists, and is not recognizable as a backup; choose a new file name"
+    } else if !args.replace {
+        "already exists; choose a new file name, or pass --replace"
+    } else {
+        return Ok(());
+    };
+    Err(Failure::cannot_create(format!("{} {problem}", quote_path(&args.file))))
+}
+
+/// Writes the kind of backup that the source provides.
+fn write_backup(args: &BackupArgs, output: &BackupOutput) -> Result<Contents, Failure> {
     let (at, StoreArgs { passwords, tls, tls_ca }) =
         (args.at.as_deref().unwrap_or_default(), &args.store);
     let (system, bytes) = match (&args.data[..], args.members_tls.load()?) {
         (data @ [_, ..], _) => {
-            operations::save_survivors(SYSTEMS, RESCUE_READERS, data, args.skip_lost, path)?
+            operations::save_survivors_to(SYSTEMS, RESCUE_READERS, data, args.skip_lost, output)?
         }
         ([], security @ Some(_)) => {
-            operations::save(SYSTEMS, Session::connect(at, security)?, path)?
+            operations::save_to(SYSTEMS, Session::connect(at, security)?, output)?
         }
         _ if passwords.is_some() || *tls || tls_ca.is_some() => {
-            return export_store(args, at, path);
+            return export_store(args, at, output);
         }
         _ => match Session::open(at, None) {
-            Ok(session) => operations::save(SYSTEMS, session, path)?,
-            Err(_) => return export_store(args, at, path),
+            Ok(session) => operations::save_to(SYSTEMS, session, output)?,
+            Err(_) => return export_store(args, at, output),
         },
     };
-    Ok((format!("a snapshot of {system} ({} bytes)", format_thousands(bytes)), "--data DIR"))
+    Ok(Contents::Snapshot { system, bytes })
 }
 
-fn export_store(
-    args: &BackupArgs,
-    at: &str,
-    path: &Path,
-) -> Result<(String, &'static str), Failure> {
+fn export_store(args: &BackupArgs, at: &str, output: &BackupOutput) -> Result<Contents, Failure> {
     let mut store = connect(at, &args.store)?;
-    let failed = |error| Failure::cannot_create(format!("{}: {error}", args.file.display()));
-    let mut out = BufWriter::new(File::create(path).map_err(failed)?);
-    let count = store.save(&mut out).map_err(|error| {
-        if error.kind() == ErrorKind::Unsupported {
-            return Failure::data(format!("cannot back up {at}: {error}"));
+    let mut out = BufWriter::new(output.file());
+    let saved = if args.allow_incomplete {
+        store.save_incomplete(&mut out)
+    } else {
+        store.save(&mut out).map(|count| (count, Vec::new()))
+    };
+
+    let (count, problems) = saved.map_err(|error| match error.kind() {
+        ErrorKind::Unsupported => Failure::data(format!("cannot back up {at}: {error}")),
+        ErrorKind::ResourceBusy => Failure::environment(format!(
+            "the backup could lack keys: {error}\nTo export the keys that are there anyway, pass \
+             --allow-incomplete."
+        )),
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::FileTooLarge => {
+            Failure::cannot_create(format!("{}: {error}", quote_path(&args.file)))
         }
-        let hint = format!(
-            "If the server needs a password, pass --passwords FILE. If this is not a Redis port, \
-             {ADDRESS_HINT}"
-        );
-        Failure::input_output(format!("cannot back up {at}: {error}\n{hint}"))
+        _ => Failure::input_output(format!(
+            "cannot back up {at}: {error}\nIf the server needs a password, pass --passwords FILE. \
+             If this is not a Redis port, {ADDRESS_HINT}"
+        )),
     })?;
-    out.get_ref().sync_all().map_err(failed)?;
-    Ok((format_key_count(count), "--at HOST:PORT"))
+    for problem in problems {
+        print_stderr(&format!("warning: the backup may lack keys: {problem}"));
+    }
+    Ok(Contents::Keys(count))
 }
 
-fn format_key_count(count: u64) -> String {
-    format!("{} key{}", format_thousands(count), if count == 1 { "" } else { "s" })
+/// Checks a new backup as a restore would.
+fn read_back(mut file: &File, contents: &Contents) -> io::Result<()> {
+    match *contents {
+        Contents::Snapshot { .. } => {
+            operations::verify(SYSTEMS, CONTENT_CHECKERS, &mut file).map(drop)
+        }
+        Contents::Keys(_) => backup::verify(&mut file).map(drop),
+    }
 }
 
-/// Validates the whole file, and then restores it.
+/// Reads a whole backup, and describes it.
+fn run_verify(path: &Path) -> Result<u8, Failure> {
+    let input = BackupInput::open(path)?;
+    let describe = if input.is_snapshot() { describe_snapshot } else { describe_export };
+    let text =
+        describe(&mut input.into_stream()).map_err(|error| BackupInput::failure(path, &error))?;
+    print_stdout(&format!("{} {text}", quote_path(path))).map(|()| 0)
+}
+
+fn describe_snapshot(file: &mut dyn Read) -> io::Result<String> {
+    let summary = operations::verify(SYSTEMS, CONTENT_CHECKERS, file)?;
+    Ok(format!("is intact: a snapshot of {}, taken at {}.", summary.system, summary.taken))
+}
+
+fn describe_export(file: &mut dyn Read) -> io::Result<String> {
+    let summary = backup::verify(file)?;
+    let keys = pluralize(summary.keys, "key");
+    Ok(if summary.has_checksum {
+        format!("is intact: {keys} as Redis commands.")
+    } else {
+        format!(
+            "is well-formed: {keys} as Redis commands.\nIt has no checksum, so damage within a \
+             name or a value cannot be detected."
+        )
+    })
+}
+
+fn quote_path(path: &Path) -> String {
+    shell_quote(&path.display().to_string()).into_owned()
+}
+
+/// Restores a snapshot into a new cluster, or validates an export and then imports it.
 pub(crate) fn run_restore(args: &RestoreArgs) -> Result<u8, Failure> {
     make_new_files_private();
-    let name = args.file.display().to_string();
-    let name = shell_quote(&name);
-    if operations::is_snapshot(&args.file) {
+    let name = quote_path(&args.file);
+    let input = BackupInput::open(&args.file)?;
+    if input.is_snapshot() {
         if args.at.is_some() {
             return Err(Failure::usage(format!(
                 "{name} is a snapshot, which is restored into a new cluster: replace --at with \
                  --data DIR"
             )));
         }
-        let members = (&args.members[..], args.me.as_deref());
-        let text = operations::restore(SYSTEMS, &args.file, args.data.as_deref(), members)?;
+        let (data, me) = (args.data.as_deref(), args.me.as_deref());
+        let text = operations::restore_from(SYSTEMS, input, data, &args.members, me)?;
         return print_stdout(&text).map(|()| 0);
     }
-    let mut file =
-        File::open(&args.file).map_err(|error| Failure::no_input(format!("{name}: {error}")))?;
-    backup::check(&mut file).map_err(|error| match error.kind() {
-        ErrorKind::InvalidData => Failure::data(format!("{name}: {error}")),
-        _ => Failure::input_output(format!("{name}: {error}")),
+
+    let scratch = std::env::temp_dir();
+    let mut file = input.into_file(&scratch).map_err(|error| {
+        Failure::input_output(format!("cannot copy {name} to {}: {error}", quote_path(&scratch)))
     })?;
+    backup::check(&mut file).map_err(|error| BackupInput::failure(&args.file, &error))?;
     let at = args.at.as_deref().ok_or_else(|| {
         Failure::usage(format!("{name} holds Redis commands; send them to a store with --at ADDR"))
     })?;
@@ -120,7 +199,7 @@ pub(crate) fn run_restore(args: &RestoreArgs) -> Result<u8, Failure> {
         return Err(Failure::usage(format!(
             "{at} already has {}. Restore into an empty store, or pass --merge to overwrite the \
              keys that are in the backup",
-            format_key_count(known.unsigned_abs())
+            pluralize(known.unsigned_abs(), "key")
         )));
     }
     let count = store.load(&mut file).map_err(|error| {
@@ -132,7 +211,7 @@ pub(crate) fn run_restore(args: &RestoreArgs) -> Result<u8, Failure> {
     })?;
     print_stdout(&format!(
         "{} {} restored.",
-        format_key_count(count),
+        pluralize(count, "key"),
         if count == 1 { "was" } else { "were" }
     ))
     .map(|()| 0)

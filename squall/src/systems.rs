@@ -1,7 +1,7 @@
 //! The registry of systems.
 
 use clap::Subcommand;
-use squall_cluster::{Descriptor, Failure, RescueContents, RunArgs};
+use squall_cluster::{CheckContents, Descriptor, Failure, RescueContents, RunArgs};
 use squall_terminal::out::print_stdout;
 
 /// The replicated systems, which share their flags.
@@ -17,6 +17,10 @@ pub(crate) static SYSTEMS: &[&Descriptor] = &[
 /// The systems that keep data outside their replicated state, and how to read it from survivors.
 pub(crate) static RESCUE_READERS: &[(&str, RescueContents)] =
     &[("files", squall_files::export_from_survivors)];
+
+/// The systems that keep data outside their replicated state, and how to check it in a backup.
+pub(crate) static CONTENT_CHECKERS: &[(&str, CheckContents)] =
+    &[("files", squall_files::check_backup)];
 
 /// The systems without replicated state, each with its own flags.
 #[derive(Debug, Subcommand)]

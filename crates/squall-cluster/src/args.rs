@@ -55,7 +55,7 @@ pub struct RunArgs {
     #[arg(long, value_name = "PORT", value_delimiter = ',')]
     pub port: Vec<u16>,
     /// Data directory for the members [default: the system's name, or NAME-data if that directory
-    /// contains unrelated files].
+    /// contains unrelated files, or if only NAME-data has members].
     #[arg(long, value_name = "DIR")]
     pub data: Option<PathBuf>,
     /// Recover a member that has lost its files, by rebuilding its state from all the other

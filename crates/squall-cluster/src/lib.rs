@@ -14,7 +14,8 @@
 //! - Operators' commands connect to the member port, and reach the node through `Node::control`,
 //!   never through a client protocol. A system that keeps data outside its replicated state, as
 //!   `files` does, also implements `Contents`.
-//! - A restore writes the directories of a new cluster. It never changes a running one.
+//! - A restore writes the directories of a new cluster. It never changes a running one, and no
+//!   member starts in those directories until it is complete.
 //! - `run/monitoring/` compares the members' digests. A mismatch is reported and fails the
 //!   minority's readiness check, but stops no member.
 
@@ -43,8 +44,8 @@ pub use squall_terminal::exit::Failure;
 pub use squall_terminal::{drain, out, stop};
 pub use squall_web::client::Client;
 pub use system::{
-    ClientProfile, Contents, Descriptor, Endpoint, Gauge, Panel, RescueContents, RestoreContents,
-    Serve, StartConfig, SurvivingMembers,
+    CheckContents, ClientProfile, Contents, Descriptor, Endpoint, Gauge, Panel, RescueContents,
+    RestoreContents, Serve, StartConfig, SurvivingMembers,
 };
 
 // Former names, which released programs still use.

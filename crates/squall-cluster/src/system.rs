@@ -133,6 +133,9 @@ pub type RestoreContents = fn(
     (usize, usize),
 ) -> io::Result<(Vec<u8>, u64)>;
 
+/// Fails if the exported records could not be restored. It writes nothing.
+pub type CheckContents = fn(&mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> io::Result<()>;
+
 /// A Prometheus gauge.
 #[derive(Clone, Copy, Debug)]
 #[non_exhaustive]

@@ -36,7 +36,7 @@ use squall_node::binary::put_u64;
 use squall_node::{Disk, DiskError, draw_key};
 
 pub(crate) use self::admission::Admission;
-pub(crate) use self::fence::{check_fence, fence_directory};
+pub(crate) use self::fence::{RESTORE_MARKER, check_fence, check_restore_marker, fence_directory};
 use crate::frame::{ClusterNotice, Hello};
 use crate::member_list::{MemberList, MemberListFile};
 use crate::options::{Options, ServeError};
@@ -72,7 +72,10 @@ const DOMAIN_INCARNATION: u64 = 0x6c69_6665_5f69_6400;
 
 /// Locks the data directory for this process.
 pub(crate) fn lock_directory(data: &Path) -> Result<DirectoryLock, ServeError> {
-    DirectoryLock::acquire(data).map_err(|error| lock_error(data, error))
+    let lock = DirectoryLock::acquire(data);
+    // A restore creates its marker and then tests the lock, so at most one side proceeds.
+    check_restore_marker(data)?;
+    lock.map_err(|error| lock_error(data, error))
 }
 
 pub(crate) fn lock_error(data: &Path, error: LockError) -> ServeError {

@@ -6,8 +6,8 @@ use squall_disk::{DirectoryLock, FileDevice, ReadOnlyDevice, Store};
 use squall_node::{Disk, DiskError};
 
 use crate::directory::{
-    GROUP_CELL, IDENTITY_CELL, LEGACY_SYSTEM, ORIGIN_CELL, SYSTEM_CELL, check_fence, identity_text,
-    lock_directory, lock_error, read_first_u64,
+    GROUP_CELL, IDENTITY_CELL, LEGACY_SYSTEM, ORIGIN_CELL, RESTORE_MARKER, SYSTEM_CELL,
+    check_fence, identity_text, lock_directory, lock_error, read_first_u64,
 };
 use crate::member_list::{MemberList, MembershipState};
 use crate::options::ServeError;
@@ -48,13 +48,15 @@ fn check_directory(data: &Path) -> Result<(), ServeError> {
     if !data.exists() {
         return Err(ServeError::Foreign(format!("{} does not exist", data.display())));
     }
-    if !data.join("LOCK").is_file() {
-        return Err(foreign_directory_error(data));
-    }
-    check_fence(data)
+    check_fence(data)?;
+    if data.join("LOCK").is_file() { Ok(()) } else { Err(foreign_directory_error(data)) }
 }
 
 impl StoppedMember {
+    /// The file that marks the directory of an incomplete restore. Such a directory cannot be
+    /// opened.
+    pub const RESTORE_MARKER: &str = RESTORE_MARKER;
+
     /// Opens an existing directory.
     ///
     /// # Errors
@@ -133,6 +135,22 @@ impl StoppedMember {
             me,
             has_left: false,
         })
+    }
+
+    /// Returns whether [`StoppedMember::create`] made this directory with the same arguments, and
+    /// the member has not joined a cluster since.
+    ///
+    /// # Errors
+    /// Fails if the disk does.
+    pub fn is_unused_restore(
+        &mut self,
+        (names, me): (&[String], usize),
+        origin: u64,
+    ) -> Result<bool, DiskError> {
+        let identity = identity_text(&names[me], names, names.len()).into_bytes();
+        Ok(self.cluster_id()? == 0
+            && read_first_u64(self.disk(), ORIGIN_CELL)? == origin
+            && self.disk().get(IDENTITY_CELL)? == Some(identity))
     }
 
     /// Returns the ID of the member's cluster, or 0 if it has never belonged to one.

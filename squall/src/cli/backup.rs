@@ -9,6 +9,7 @@ pub(super) const EXAMPLES: &str = "\
 Examples:
   squall backup monday.backup --at 127.0.0.1:13000   snapshot a running system
   squall backup rescue.backup --data queue/n1        snapshot a stopped member
+  squall backup monday.backup --verify               check an existing backup
   squall restore monday.backup --data restored       create a cluster's files
   squall backup monday.resp --at 127.0.0.1:7001      export keys as commands
   squall restore monday.resp --at 127.0.0.1:7501     import them into a store
@@ -16,11 +17,11 @@ Examples:
 
 #[derive(Debug, Args)]
 pub(crate) struct BackupArgs {
-    /// Backup file to create. It must not already exist.
+    /// Backup file to create. It must not already exist, except with --replace or --verify.
     pub(crate) file: PathBuf,
     /// Address (HOST:PORT) of any member, as in --members. With a Redis client address instead, the
     /// keys are exported as Redis commands.
-    #[arg(long, value_name = "ADDR", required_unless_present = "data")]
+    #[arg(long, value_name = "ADDR", required_unless_present_any = ["data", "verify"])]
     pub(crate) at: Option<String>,
     /// Read the data directory of a stopped member, such as queue/n1; repeat the flag for each
     /// surviving member. No majority is needed, but the backup lacks any write that none of these
@@ -31,6 +32,16 @@ pub(crate) struct BackupArgs {
     /// slot groups with no surviving replica. A damaged log is read up to its first damaged record.
     #[arg(long, requires = "data", conflicts_with = "at")]
     pub(crate) skip_lost: bool,
+    /// Replace an older backup in FILE, once the new one has been synced and read back.
+    #[arg(long)]
+    pub(crate) replace: bool,
+    /// Check that the existing backup in FILE is complete and undamaged, and write nothing.
+    #[arg(long, conflicts_with_all = ["at", "data", "skip_lost", "replace", "allow_incomplete"])]
+    pub(crate) verify: bool,
+    /// Export from a Redis server that may lack keys, such as a replica without a link to its
+    /// primary, or a cluster that is migrating slots.
+    #[arg(long, conflicts_with = "data", help_heading = "Redis commands")]
+    pub(crate) allow_incomplete: bool,
     #[command(flatten)]
     pub(crate) members_tls: TlsArgs,
     #[command(flatten)]
@@ -39,7 +50,7 @@ pub(crate) struct BackupArgs {
 
 #[derive(Debug, Args)]
 pub(crate) struct RestoreArgs {
-    /// Backup file created by `squall backup`.
+    /// Backup file created by `squall backup`. It may be a pipe, such as /dev/stdin.
     pub(crate) file: PathBuf,
     /// Data directory of the new cluster, as for `squall run` [default: the system's name].
     #[arg(long, value_name = "DIR", conflicts_with = "at")]

@@ -97,7 +97,7 @@ pub(crate) enum CliCommand {
     /// List, add or remove the members of a running system.
     #[command(after_help = squall_cluster::operations::MEMBER_EXAMPLES)]
     Member(squall_cluster::operations::MemberArgs),
-    /// Back up a system to a file.
+    /// Back up a system to a file, or verify a backup.
     #[command(after_help = backup::EXAMPLES)]
     Backup(BackupArgs),
     /// Restore a system from a backup.

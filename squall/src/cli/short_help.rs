@@ -106,6 +106,8 @@ const BACKUP: &[Summary] = &[
     ("file", "Backup file to create"),
     ("at", "Address of any member, or a Redis client address"),
     ("data", "Directory of a stopped member; may be repeated"),
+    ("replace", "Replace an older backup, once the new one is verified"),
+    ("verify", "Check an existing backup, and write nothing"),
     ("members_ca", "Use TLS, and trust the authority in this PEM file"),
     ("passwords", "Authenticate with the first password in this file"),
 ];

@@ -7,7 +7,7 @@ use std::{fs, io};
 use squall_cluster::{Contents, Gauge, SurvivingMembers};
 use squall_replica::control::replay;
 use squall_shards::archive::{self, Restore};
-use squall_shards::{Config, ShardRequest, Store, index, unseal};
+use squall_shards::{Config, ShardError, ShardRequest, Store, index, unseal};
 use tokio::runtime;
 
 use crate::CONFIG;
@@ -77,14 +77,34 @@ pub(crate) fn restore(
     let small = |number| u8::try_from(number).map_err(io::Error::other);
     let mut restore = Restore::new(Config { me: small(me)?, members: small(members)?, ..CONFIG });
     let disk = Disk::open(data, false, squall_cluster::out::print_stderr)?;
-    let mut put = |name, bytes: &[u8]| {
-        let stored = disk.serve(ShardRequest::Put(name), bytes);
-        stored.map(drop).map_err(|why| io::Error::other(format!("cannot store a shard: {why:?}")))
+    let mut put = |name, bytes: &[u8]| match disk.serve(ShardRequest::Put(name), bytes) {
+        Ok(_) => Ok(()),
+        Err(ShardError::Full) => Err(io::Error::new(
+            io::ErrorKind::StorageFull,
+            "no space left on the disk, apart from the reserve for the index",
+        )),
+        Err(why) => Err(io::Error::other(format!("cannot store a shard: {why:?}"))),
     };
     for record in records {
         restore.read(&record?, &mut put)?;
     }
     Ok(restore.finish())
+}
+
+/// Builds the index from the records of a backup, and discards it; see
+/// [`CheckContents`](squall_cluster::CheckContents).
+///
+/// # Errors
+/// Fails if a record cannot be read, or the index rejects it.
+pub fn check_backup(records: &mut dyn Iterator<Item = io::Result<Vec<u8>>>) -> io::Result<()> {
+    // A member outside the cluster receives no shards, so none are encoded.
+    let mut restore = Restore::new(Config { me: 1, members: 1, ..CONFIG });
+    for record in records {
+        restore.read(&record?, &mut |_, _| Ok(())).map_err(|error| {
+            io::Error::new(io::ErrorKind::InvalidData, format!("the backup is damaged: {error}"))
+        })?;
+    }
+    Ok(())
 }
 
 /// Backs up the files from the directories of stopped members; see

@@ -31,7 +31,7 @@ use squall_tcp::{Handle, Member, MemberList, NoProtocol};
 use tokio::runtime;
 use tokio::sync::mpsc;
 
-pub use self::contents::export_from_survivors;
+pub use self::contents::{check_backup, export_from_survivors};
 use self::disk::Disk;
 use self::host::RealHost;
 use self::node::{FilesNode, IncomingShardRequest};

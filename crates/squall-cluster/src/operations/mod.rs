@@ -12,7 +12,11 @@ mod backup;
 mod membership;
 mod session;
 
-pub use self::backup::{is_snapshot, restore, save, save_stopped, save_survivors};
+pub use self::backup::{
+    BackupInput, BackupOutput, SnapshotSummary, is_snapshot, restore, restore_from, save,
+    save_stopped, save_survivors, save_survivors_to, save_to, verify,
+};
+pub(crate) use self::backup::{check_restore_is_complete, is_marked};
 pub(crate) use self::membership::join_cluster;
 pub use self::membership::{MEMBER_EXAMPLES, MemberArgs, member};
 pub(crate) use self::server::{query_status, serve};

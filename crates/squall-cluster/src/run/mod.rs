@@ -15,12 +15,13 @@ use std::time::Duration;
 
 use rustix::fs::Access;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::print_verbatim;
+use squall_terminal::out::{print_stderr, print_verbatim};
 use squall_terminal::suggestions::unknown_name_message;
 use squall_terminal::{drain, stop};
 
 use crate::args::RunArgs;
 use crate::channel;
+use crate::operations::{check_restore_is_complete, is_marked};
 use crate::system::{Descriptor as System, Endpoint, StartConfig};
 
 const NODES_MAX: u16 = 9;
@@ -30,16 +31,44 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Returns the default data directory, which is named after the system unless that directory holds
 /// a program. `squall new` uses the same name, so resetting the data would otherwise delete the
 /// program. A data directory contains only member directories, with arbitrary names.
+///
+/// Existing data takes precedence, so the choice does not change when the program is moved.
 pub(crate) fn default_data_dir(at: &Path, system: &str) -> PathBuf {
-    let inside = at.join(system).read_dir().into_iter().flatten().flatten();
-    let inside: Vec<PathBuf> = inside.map(|entry| entry.path()).collect();
-    let has_program = inside.iter().any(|path| path.is_file());
-    let has_members = inside.iter().any(|path| path.join("LOCK").is_file());
+    let alternative = alternative_data_dir(system);
+    if has_members(&at.join(system)) {
+        return system.into();
+    }
+
     // `store` is also the name of the run directory of `squall test`.
-    if (has_program || system == "store") && !has_members {
-        format!("{system}-data").into()
+    let has_program = list_directory(&at.join(system)).any(|path| path.is_file());
+    if has_program || system == "store" || has_members(&at.join(&alternative)) {
+        alternative
     } else {
         system.into()
+    }
+}
+
+fn alternative_data_dir(system: &str) -> PathBuf {
+    format!("{system}-data").into()
+}
+
+fn has_members(data: &Path) -> bool {
+    list_directory(data).any(|path| path.join("LOCK").is_file() || is_marked(&path))
+}
+
+fn list_directory(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
+    directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path())
+}
+
+/// Names the data that the default directory `used` hides, if there is any.
+fn warn_about_unused_data(system: &str, used: &Path) {
+    let other = alternative_data_dir(system);
+    if other != used && has_members(&other) {
+        let (used, other) = (used.display(), other.display());
+        print_stderr(&format!(
+            "warning: using the data in {used}/, but {other}/ has members too; to use those, \
+             pass --data {other}"
+        ));
     }
 }
 
@@ -101,10 +130,19 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
     if args.print_compose {
         return print_verbatim(&compose::render_compose_file(system, args)).map(|()| 0);
     }
+    let names: Vec<_> = match &args.me {
+        Some(me) => vec![me.clone()],
+        None => (1..=args.node_count).map(|n| format!("n{n}")).collect(),
+    };
     if let (None, Some(name)) = (&args.me, &args.recover) {
-        check_is_member(name, &(1..=args.node_count).map(|n| format!("n{n}")).collect::<Vec<_>>())?;
+        check_is_member(name, &names)?;
     }
-    check_data_dir(&system.data_dir(args))?;
+    let data = system.data_dir(args);
+    if args.data.is_none() {
+        warn_about_unused_data(name, &data);
+    }
+    names.iter().try_for_each(|name| check_restore_is_complete(&data, name))?;
+    check_data_dir(&data)?;
     stop::install_handler();
     match &args.me {
         Some(me) => {

@@ -1,4 +1,5 @@
-//! The backup file: the commands of each key in RESP, then an `ECHO` with the number of keys.
+//! The backup file: the commands of each key in RESP, then an `ECHO` with the number of keys and a
+//! checksum. Files from older versions have no checksum.
 //!
 //! A key is one `SET`, or a `DEL` followed by the commands that fill a collection and set its
 //! expiry. Running the commands of a key again therefore gives the same result.
@@ -17,7 +18,9 @@ use super::stream::Validator;
 use crate::client::write_request;
 
 /// Prefix of the argument of the final `ECHO` command.
-const END_PREFIX: &str = "squall: the end of a backup, keys:";
+pub(super) const END_PREFIX: &str = "squall: the end of a backup, keys:";
+/// Separates the number of keys from the checksum, which is the SHA-1 of all earlier commands.
+const CHECKSUM_LABEL: &str = ", sha1: ";
 /// Maximum number of elements in one command. `COMMAND_BYTES` limits its size, unless a single
 /// element is larger.
 const ELEMENTS_MAX: usize = 512;
@@ -80,8 +83,35 @@ pub(super) fn write_select(out: &mut impl Write, database: u8) -> io::Result<()>
     write_request(out, &[b"SELECT", database.to_string().as_bytes()])
 }
 
-pub(super) fn write_end_marker(out: &mut impl Write, keys: u64) -> io::Result<()> {
-    write_request(out, &[b"ECHO", format!("{END_PREFIX} {keys}").as_bytes()])
+/// Computes the checksum of the commands that are written through it.
+pub(super) struct Writer<'o> {
+    out: &'o mut dyn Write,
+    digest: Sha1,
+}
+
+impl<'o> Writer<'o> {
+    pub(super) fn new(out: &'o mut dyn Write) -> Self {
+        Self { out, digest: Sha1::new() }
+    }
+
+    /// Writes the end marker, and flushes the output.
+    pub(super) fn finish(mut self, keys: u64) -> io::Result<()> {
+        let end = format!("{END_PREFIX} {keys}{CHECKSUM_LABEL}{:x}", self.digest.finalize());
+        write_request(&mut self.out, &[b"ECHO", end.as_bytes()])?;
+        self.out.flush()
+    }
+}
+
+impl Write for Writer<'_> {
+    fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
+        let count = self.out.write(bytes)?;
+        self.digest.update(&bytes[..count]);
+        Ok(count)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        self.out.flush()
+    }
 }
 
 /// Reads and validates a backup.
@@ -95,12 +125,30 @@ pub(super) struct Reader<'f> {
     lookahead: Option<RawCommand>,
     keys: KeySet,
     database: u8,
+    /// Covers the commands before the end marker, without the whitespace between them.
+    digest: Sha1,
+    has_checksum: bool,
 }
 
 impl<'f> Reader<'f> {
     pub(super) fn new(file: &'f mut dyn Read) -> Self {
         let (buffer, keys) = (Vec::new(), KeySet::default());
-        Self { file, buffer, used: 0, offset: 0, lookahead: None, keys, database: 0 }
+        Self {
+            file,
+            buffer,
+            used: 0,
+            offset: 0,
+            lookahead: None,
+            keys,
+            database: 0,
+            digest: Sha1::new(),
+            has_checksum: false,
+        }
+    }
+
+    /// Returns whether the end marker has been read, and had a checksum.
+    pub(super) const fn has_checksum(&self) -> bool {
+        self.has_checksum
     }
 
     /// Returns the database of the latest key.
@@ -178,7 +226,13 @@ impl<'f> Reader<'f> {
     }
 
     fn check_end_marker(&mut self, end: &[u8]) -> io::Result<()> {
-        let declared = String::from_utf8_lossy(&end[END_PREFIX.len()..]).trim().parse::<u64>();
+        let fields = String::from_utf8_lossy(&end[END_PREFIX.len()..]);
+        let (declared, checksum) = match fields.split_once(CHECKSUM_LABEL) {
+            Some((declared, checksum)) => (declared, Some(checksum)),
+            None => (&*fields, None),
+        };
+
+        let declared = declared.trim().parse::<u64>();
         let (declared, found) =
             (declared.map_err(|_| self.corruption_error("bad key count"))?, self.keys.len());
         // Older versions may have written keys that they did not count.
@@ -186,6 +240,14 @@ impl<'f> Reader<'f> {
             let text = format!("this backup is incomplete: it has {found} of its {declared} keys");
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
+
+        let actual = format!("{:x}", self.digest.finalize_reset());
+        if checksum.is_some_and(|checksum| checksum != actual) {
+            let text = "this backup is damaged, or was edited: checksum mismatch";
+            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+        }
+        self.has_checksum = checksum.is_some();
+
         if self.skip_blanks()? {
             Err(self.corruption_error("data after the end of the backup"))
         } else {
@@ -207,6 +269,10 @@ impl<'f> Reader<'f> {
                         `squall backup` at that server's port";
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
+        if self.offset == 0 && !self.buffer.starts_with(b"*") {
+            let text = "this is not a backup, or its start is damaged";
+            return Err(io::Error::new(io::ErrorKind::InvalidData, text));
+        }
         let mut partial = ParseState::default();
         loop {
             let rest = &self.buffer[self.used..];
@@ -224,6 +290,9 @@ impl<'f> Reader<'f> {
             write_request(&mut exact, &parts)?;
             if exact != rest[..request.used] || parts.is_empty() {
                 return Err(self.edited_file_error("a length or a line ending is wrong"));
+            }
+            if parts[0] != b"ECHO" {
+                self.digest.update(&exact);
             }
             let command = parts.into_iter().map(<[u8]>::to_vec).collect();
             self.advance(request.used);

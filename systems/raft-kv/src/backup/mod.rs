@@ -10,6 +10,7 @@ mod file;
 mod import;
 mod restore;
 mod save;
+mod source;
 mod stream;
 mod target;
 
@@ -17,6 +18,19 @@ use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::net::SocketAddr;
 
 pub use self::target::Target;
+
+/// The end marker lies within this distance from the end of a backup.
+const TAIL_BYTES: u64 = 256;
+
+/// The description of an intact backup.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct Summary {
+    /// The number of keys.
+    pub keys: u64,
+    /// Whether the file has a checksum. Without one, a changed byte in a value goes unnoticed.
+    pub has_checksum: bool,
+}
 
 /// Backs up all keys of the store at this address, and returns the number of keys.
 ///
@@ -41,9 +55,30 @@ pub fn load(at: SocketAddr, password: Option<&[u8]>, file: &mut impl Read) -> io
 /// from the file.
 pub fn check(file: &mut (impl Read + Seek)) -> io::Result<()> {
     file.seek(SeekFrom::Start(0))?;
+    verify(file)?;
+    file.seek(SeekFrom::Start(0)).map(drop)
+}
+
+/// Validates an entire backup in one pass.
+///
+/// # Errors
+/// See [`check`].
+pub fn verify(file: &mut dyn Read) -> io::Result<Summary> {
     let mut reader = file::Reader::new(file);
     while reader.next_key()?.is_some() {}
-    file.seek(SeekFrom::Start(0)).map(drop)
+    Ok(Summary { keys: reader.keys_count(), has_checksum: reader.has_checksum() })
+}
+
+/// Returns whether a file ends like a backup. The rest of it is not read.
+///
+/// # Errors
+/// Fails if the file cannot be read.
+pub fn has_end_marker(file: &mut (impl Read + Seek)) -> io::Result<bool> {
+    let length = file.seek(SeekFrom::End(0))?;
+    file.seek(SeekFrom::Start(length.saturating_sub(TAIL_BYTES)))?;
+    let mut tail = Vec::new();
+    file.take(TAIL_BYTES).read_to_end(&mut tail)?;
+    Ok(String::from_utf8_lossy(&tail).contains(&format!("\r\n{}", file::END_PREFIX)))
 }
 
 /// Returns the number of keys in the store at this address.

@@ -6,7 +6,10 @@ use squall_collections::SortedSet;
 
 use super::databases::{DATABASE_MAX, select_database};
 use super::file::{self, KeySet};
-use super::target::{Address, AttemptError, RetryTimer, Shard, Target, query_shards};
+use super::source::SourceMonitor;
+use super::target::{
+    Address, AttemptError, RetryTimer, Shard, Target, query_shards, require_all_slots,
+};
 use super::{import, stream};
 use crate::client::{Client, RedisReply};
 use crate::slots::slot;
@@ -48,7 +51,8 @@ const COLLECTIONS: [ValueType; 4] = [
 
 /// A backup in progress.
 struct Backup<'o> {
-    out: &'o mut dyn Write,
+    out: file::Writer<'o>,
+    source: SourceMonitor,
     saved: KeySet,
     unsupported: import::UnsupportedKeys,
     /// The database that is being saved. The higher ones are complete.
@@ -66,46 +70,78 @@ impl Target {
     /// Backs up all keys of the store, and returns the number of keys.
     ///
     /// # Errors
+    /// Fails if the store stays unavailable or the file cannot be written. The error is
+    /// [`io::ErrorKind::ResourceBusy`] if the source is a Redis server that may lack keys, such as
+    /// a replica without a link or a cluster that is migrating slots.
+    pub fn save(&mut self, out: &mut dyn Write) -> io::Result<u64> {
+        self.save_with(out, SourceMonitor::refusing()).map(|(count, _)| count)
+    }
+
+    /// Like [`Target::save`], but accepts a source that may lack keys. Also returns the reasons why
+    /// it may.
+    ///
+    /// # Errors
     /// Fails if the store stays unavailable or the file cannot be written.
-    pub fn save(&mut self, mut out: &mut dyn Write) -> io::Result<u64> {
-        self.connect_to_seed()?;
-        let (saved, done, retries) = (KeySet::default(), SortedSet::new(), RetryTimer::new());
+    pub fn save_incomplete(&mut self, out: &mut dyn Write) -> io::Result<(u64, Vec<String>)> {
+        self.save_with(out, SourceMonitor::accepting())
+    }
+
+    fn save_with(
+        &mut self,
+        out: &mut dyn Write,
+        mut source: SourceMonitor,
+    ) -> io::Result<(u64, Vec<String>)> {
+        source.check(&mut self.connect_to_seed()?, self.seed())?;
         let mut backup = Backup {
-            out: &mut out,
-            saved,
+            out: file::Writer::new(out),
+            source,
+            saved: KeySet::default(),
             unsupported: import::UnsupportedKeys::default(),
             database: DATABASE_MAX,
             selected: 0,
-            done,
+            done: SortedSet::new(),
             batch: BATCH_KEYS,
-            retries,
+            retries: RetryTimer::new(),
         };
         loop {
-            let step = self.discover_shards().and_then(|shards| {
-                let Some(next) = shards.iter().find(|it| !backup.done.contains(&it.first)) else {
-                    return Ok(false);
-                };
-                let saved = backup.save_member(self, &next.leader);
-                saved.map(|()| true).map_err(|failed| failed.with_address(&next.leader))
-            });
-            match step {
+            match backup.save_next_member(self) {
                 Ok(true) => {}
                 Ok(false) => break,
                 Err(failed) => backup.retries.wait_or_fail(failed)?,
             }
         }
+
         let count = backup.saved.len();
         backup.unsupported.into_result()?;
-        file::write_end_marker(&mut out, count)?;
-        out.flush().map(|()| count)
+        backup.out.finish(count)?;
+        Ok((count, backup.source.into_accepted()))
     }
 }
 
 impl Backup<'_> {
+    /// Saves the groups of one more leader. Returns `false` if none was left.
+    fn save_next_member(&mut self, target: &mut Target) -> Result<bool, AttemptError> {
+        // A slot may move from a node that has yet to be saved to one that has been, so all nodes
+        // are checked before the first and after the last.
+        let (_, shards) = target.connect_any()?;
+        if self.source.is_redis_cluster() {
+            self.source.check_cluster(target, &shards)?;
+        } else {
+            require_all_slots(&shards)?;
+        }
+
+        let Some(next) = shards.iter().find(|shard| !self.done.contains(&shard.first)) else {
+            return Ok(false);
+        };
+        let saved = self.save_member(target, &next.leader);
+        saved.map(|()| true).map_err(|failed| failed.with_address(&next.leader))
+    }
+
     /// Saves the remaining groups that a member leads. A group is complete only if that member
     /// reported itself as leader throughout, since other members learn of a new leader later.
     fn save_member(&mut self, target: &Target, member: &Address) -> Result<(), AttemptError> {
         let mut client = target.connect(member)?;
+        self.source.check(&mut client, member)?;
         let mut led = query_shards(&mut client, member)?;
         led.retain(|shard| shard.leader == *member && !self.done.contains(&shard.first));
         if led.is_empty() {
@@ -164,6 +200,7 @@ impl Backup<'_> {
                     .clamp(1, BATCH_KEYS);
                 saved?;
             }
+            self.source.check(client, member)?;
             if next == b"0" {
                 self.retries.record_progress();
                 return Ok(());
@@ -182,7 +219,7 @@ impl Backup<'_> {
             let types: Vec<[&[u8]; 2]> = keys.iter().map(|key| [&b"TYPE"[..], key]).collect();
             let types = client.pipeline(types.iter().map(|it| &it[..]))?;
             let (mut others, mut again) = (Vec::new(), Vec::new());
-            for (key, name) in keys.iter().zip(&types) {
+            for (key, name) in keys.iter().zip(&types).filter(|(_, name)| !has_migrated(name)) {
                 if !matches!(name, RedisReply::Text(name) if name == "stream") {
                     match parse_value_type(name)? {
                         Ok(kind) => others.push((key, kind)),
@@ -224,6 +261,9 @@ impl Backup<'_> {
         (key, kind): (&[u8], &ValueType),
         [before, value, after]: [RedisReply; 3],
     ) -> Result<bool, AttemptError> {
+        if [&before, &value, &after].into_iter().any(has_migrated) {
+            return Ok(true);
+        }
         let expiry_ms = match (before, after) {
             // The key was deleted.
             (RedisReply::Number(-2), _) => return Ok(true),
@@ -266,7 +306,7 @@ impl Backup<'_> {
             file::write_select(&mut self.out, self.database).map_err(AttemptError::Fatal)?;
             self.selected = self.database;
         }
-        commands(self.out).map_err(AttemptError::Fatal)?;
+        commands(&mut self.out).map_err(AttemptError::Fatal)?;
         self.saved.insert(self.database, key);
         self.retries.record_progress();
         Ok(())
@@ -357,6 +397,12 @@ fn parse_scan_page(answer: RedisReply) -> Result<(Vec<u8>, Vec<Vec<u8>>), Attemp
         Ok([RedisReply::Value(Some(next)), values]) => Ok((next, parse_elements(values)?)),
         _ => Err(AttemptError::fatal("unexpected reply to a scan")),
     }
+}
+
+/// Returns whether a key has left a slot that Redis Cluster is migrating. The next check of the
+/// source reports that migration.
+fn has_migrated(answer: &RedisReply) -> bool {
+    matches!(answer, RedisReply::Error(text) if text.starts_with("ASK "))
 }
 
 fn leader_changed_error() -> AttemptError {

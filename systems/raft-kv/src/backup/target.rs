@@ -222,6 +222,11 @@ impl Target {
             .sum()
     }
 
+    /// Returns the member that is tried first.
+    pub(super) fn seed(&self) -> &Address {
+        &self.members[0]
+    }
+
     /// Connects to the member given by the user. A failure at this early stage is not worth
     /// retrying.
     pub(super) fn connect_to_seed(&self) -> io::Result<Client> {
@@ -268,12 +273,16 @@ impl Target {
     /// Returns all groups of the store, or fails if any group has no leader.
     pub(super) fn discover_shards(&mut self) -> Result<Vec<Shard>, AttemptError> {
         let (_, shards) = self.connect_any()?;
-        let slots: u32 = shards.iter().map(|it| u32::from(it.last - it.first) + 1).sum();
-        if slots == u32::from(SLOTS) {
-            Ok(shards)
-        } else {
-            Err(AttemptError::Transient("some keys have no leader".to_owned()))
-        }
+        require_all_slots(&shards).map(|()| shards)
+    }
+}
+
+pub(super) fn require_all_slots(shards: &[Shard]) -> Result<(), AttemptError> {
+    let slots: u32 = shards.iter().map(|shard| u32::from(shard.last - shard.first) + 1).sum();
+    if slots == u32::from(SLOTS) {
+        Ok(())
+    } else {
+        Err(AttemptError::Transient("some keys have no leader".to_owned()))
     }
 }
 
@@ -309,7 +318,10 @@ pub(super) fn query_shards(client: &mut Client, at: &Address) -> Result<Vec<Shar
             return None;
         };
         let small = |number: &i64| u16::try_from(*number).ok();
-        let leader = (String::from_utf8_lossy(host).into_owned(), small(port)?);
+        // A node of Redis Cluster that has no peers does not know its own address.
+        let host =
+            if host.is_empty() { at.0.clone() } else { String::from_utf8_lossy(host).into() };
+        let leader = (host, small(port)?);
         (first <= last).then_some(Shard {
             first: small(first)?,
             last: small(last)?,

@@ -1,15 +1,31 @@
 //! Snapshot backups of any system. A restore writes the data directories of a new cluster.
 
 mod file;
-mod restore;
+mod input;
+mod output;
+
 mod save;
 mod survivors;
+mod verify;
+
+mod marker;
+mod restore;
+mod staging;
+
+use std::fs::File;
+use std::io;
+use std::path::Path;
+
+use squall_terminal::out::shell_quote;
 
 pub use self::file::is_snapshot;
-pub use self::restore::restore;
-pub use self::save::save;
-pub use self::survivors::{save_stopped, save_survivors};
-
+pub use self::input::BackupInput;
+pub(crate) use self::marker::{check_restore_is_complete, is_marked};
+pub use self::output::BackupOutput;
+pub use self::restore::{restore, restore_from};
+pub use self::save::{save, save_to};
+pub use self::survivors::{save_stopped, save_survivors, save_survivors_to};
+pub use self::verify::{SnapshotSummary, verify};
 use crate::system::Descriptor;
 
 impl Descriptor {
@@ -30,4 +46,13 @@ fn find_system<'d>(
 ) -> Result<&'d Descriptor, crate::Failure> {
     let system = systems.iter().find(|system| system.name == name).copied();
     system.ok_or_else(|| crate::Failure::data(format!("this version has no system named {name:?}")))
+}
+
+fn quote_path(path: &Path) -> String {
+    shell_quote(&path.display().to_string()).into_owned()
+}
+
+/// Makes a directory's entries durable.
+fn sync_directory(directory: &Path) -> io::Result<()> {
+    File::open(directory)?.sync_all()
 }

@@ -1,7 +1,10 @@
 //! Writes the data directories of a new cluster from a snapshot backup.
+//!
+//! A restore marks all directories, stages the files of all members, moves them into place, and
+//! then removes the markers. After an interruption, the markers remain until it is repeated.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind};
+use std::io::{self, ErrorKind, Seek};
 use std::path::{Path, PathBuf};
 
 use squall_node::{ActorId, DiskError};
@@ -9,12 +12,13 @@ use squall_replica::control::archive::Importer;
 use squall_replica::control::{
     EMPTY_SNAPSHOT_HEADER, EntryId, Index, Members, Term, restore_marker_entry,
 };
-use squall_tcp::StoppedMember;
+use squall_tcp::{ServeError, StoppedMember};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::shell_quote;
 
-use super::file::{CONTENTS, ENTRY, GROUP, Reader, STATE, corruption_error, decode_group};
-use super::find_system;
+use super::file::{CONTENTS, Reader, STATE};
+use super::marker::find_blocking_marker;
+use super::staging::{StagedMember, find_existing_file};
+use super::{BackupInput, find_system, quote_path, sync_directory};
 use crate::run::addresses::check_name;
 use crate::run::default_data_dir;
 use crate::system::Descriptor;
@@ -26,50 +30,175 @@ const UNSYNCED_BYTES_MAX: usize = 16 << 20;
 /// `NAME=HOST:PORT`. Returns the instructions for starting the cluster.
 ///
 /// # Errors
-/// Fails if the backup is damaged or a directory is not empty. No partial directory remains.
+/// Fails if the backup is damaged, or a directory is not empty or cannot be written. The members
+/// then refuse to start until the restore has been repeated, unless nothing was written.
 pub fn restore(
     systems: &[&Descriptor],
     path: &Path,
     data: Option<&Path>,
     (members, me): (&[String], Option<&str>),
 ) -> Result<String, Failure> {
-    let failed = |error: io::Error| match error.kind() {
-        ErrorKind::InvalidData => Failure::data(format!("{}: {error}", path.display())),
-        _ => Failure::input_output(format!("cannot restore {}: {error}", path.display())),
-    };
-    let system = find_system(systems, &Reader::open(path).map_err(failed)?.1.system)?;
+    restore_from(systems, BackupInput::open(path)?, data, members, me)
+}
+
+/// Like [`restore`], for a backup that is already open.
+///
+/// # Errors
+/// See [`restore`].
+pub fn restore_from(
+    systems: &[&Descriptor],
+    mut input: BackupInput,
+    data: Option<&Path>,
+    members: &[String],
+    me: Option<&str>,
+) -> Result<String, Failure> {
+    let header = input.header()?;
+    let system = find_system(systems, &header.system)?;
     let data = data.map_or_else(|| default_data_dir(Path::new("."), system.name), PathBuf::from);
     let names = sorted_member_names(members, me)?;
-    let chosen: Vec<_> =
-        (0..names.len()).filter(|at| me.is_none_or(|me| me == names[*at])).collect();
-    for directory in chosen.iter().map(|at| data.join(&names[*at])) {
-        if directory.read_dir().is_ok_and(|mut files| files.next().is_some()) {
-            let text = "is not empty; choose a new directory with --data";
-            return Err(Failure::cannot_create(format!("{} {text}", directory.display())));
+    let chosen = (0..names.len()).filter(|at| me.is_none_or(|me| me == names[*at])).collect();
+    let path = input.path().to_owned();
+    let restore = Restore { system, path, origin: header.taken_ns, data, names, chosen };
+
+    // Every directory is checked before the first one is changed.
+    let mut pending = Vec::new();
+    for &at in &restore.chosen {
+        if restore.needs_files(at)? {
+            pending.push(at);
         }
     }
-    for &at in &chosen {
-        let staged = data.join(format!(".{}.part", names[at]));
-        fs::remove_dir_all(&staged).ok();
-        let written = restore_member_files(system, path, &staged, (&names, at))
-            .and_then(|()| fs::rename(&staged, data.join(&names[at])))
-            .and_then(|()| File::open(&data)?.sync_all());
-        written.inspect_err(|_| drop(fs::remove_dir_all(&staged))).map_err(failed)?;
+
+    restore.write(input, &pending)?;
+    let verb = if pending.is_empty() { "Already restored" } else { "Restored" };
+    Ok(format!(
+        "{verb} {} in {}. To start:\n{}",
+        restore.chosen_names().join(", "),
+        quote_path(&restore.data),
+        restore.start_commands(members, me.is_none())
+    ))
+}
+
+struct Restore<'r> {
+    system: &'r Descriptor,
+    /// The backup's path and ID.
+    path: PathBuf,
+    origin: u64,
+    data: PathBuf,
+    /// All members of the new cluster, and the positions of those that are restored here.
+    names: Vec<String>,
+    chosen: Vec<usize>,
+}
+
+impl Restore<'_> {
+    /// Returns `false` if the same restore has already completed a member's directory, and fails if
+    /// the directory has any other files.
+    fn needs_files(&self, at: usize) -> Result<bool, Failure> {
+        let directory = self.directory(at);
+        let name = quote_path(&directory);
+        let is_dangling = |path: &&Path| path.is_symlink() && !path.exists();
+        if let Some(link) = directory.ancestors().find(is_dangling) {
+            let text = format!("{} is a link to a path that does not exist", quote_path(link));
+            return Err(Failure::cannot_create(text));
+        }
+
+        let existing = find_existing_file(&directory);
+        let existing = existing.map_err(|error| Failure::cannot_create(format!("{name}: {error}")));
+        let Some(existing) = existing? else { return Ok(true) };
+
+        let is_restored = StoppedMember::open_read_only(&directory).is_ok_and(|mut member| {
+            member.is_unused_restore((&self.names, at), self.origin) == Ok(true)
+        });
+        if is_restored {
+            return Ok(false);
+        }
+        Err(Failure::cannot_create(format!(
+            "{name} is not empty: it contains {}. Choose a new directory with --data",
+            quote_path(Path::new(&existing))
+        )))
     }
-    let data = data.display().to_string();
-    let run = format!("\n  squall run {} --data {}", system.name, shell_quote(&data));
-    let restored: Vec<_> = chosen.iter().map(|at| &names[*at][..]).collect();
-    let has_addresses = members.iter().all(|it| it.contains('='));
-    let is_default = names.iter().zip(1..).all(|(it, n)| *it == format!("n{n}"));
-    let commands = if me.is_none() && is_default && !has_addresses {
-        format!("{run} --node-count {}", names.len())
-    } else {
-        let blank: Vec<_> = names.iter().map(|name| format!("{name}=HOST:PORT")).collect();
+
+    /// Writes the directories of the members at the positions `pending`.
+    fn write(&self, input: BackupInput, pending: &[usize]) -> Result<(), Failure> {
+        // Marking precedes the slow steps, so that a supervisor cannot start an empty cluster.
+        let mut members = Vec::new();
+        for &at in pending {
+            let directory = self.directory(at);
+            members.push(StagedMember::begin(&directory).map_err(self.failure_in(&directory))?);
+
+            // Earlier versions staged the files here.
+            fs::remove_dir_all(self.data.join(format!(".{}.part", self.names[at]))).ok();
+        }
+
+        // Damage or a full disk shows in this step, before any file is in place.
+        if let Some(first) = members.first().map(StagedMember::directory) {
+            let mut file = input.into_file(first).map_err(self.failure_in(first))?;
+            for (member, &at) in members.iter().zip(pending) {
+                restore_member_files(self.system, &mut file, &member.stage(), (&self.names, at))
+                    .map_err(self.failure_in(member.directory()))?;
+            }
+        }
+
+        let names = self.chosen_names();
+        for member in &mut members {
+            member.install(&names).map_err(self.failure_in(member.directory()))?;
+        }
+
+        // An interrupted restore may have removed a marker without a sync.
+        for &at in self.chosen.iter().filter(|at| !pending.contains(at)) {
+            let directory = self.directory(at);
+            sync_directory(&directory).map_err(self.failure_in(&directory))?;
+        }
+        members
+            .iter()
+            .try_for_each(|member| member.commit().map_err(self.failure_in(member.directory())))
+    }
+
+    /// Returns a function that describes an error, and the state that it has left behind.
+    fn failure_in(&self, directory: &Path) -> impl FnOnce(io::Error) -> Failure {
+        move |error| {
+            let is_blocked = |name: &&str| find_blocking_marker(&self.data, name).is_some();
+            let state = if self.chosen_names().iter().any(is_blocked) {
+                format!(
+                    "\nThe restore into {} is incomplete. Its members refuse to start until a \
+                     restore succeeds there.",
+                    quote_path(&self.data)
+                )
+            } else {
+                String::new()
+            };
+
+            if error.kind() == ErrorKind::InvalidData {
+                return Failure::data(
+                    BackupInput::failure(&self.path, &error).into_text() + &state,
+                );
+            }
+            let (path, directory) = (quote_path(&self.path), quote_path(directory));
+            Failure::input_output(format!("cannot restore {path} into {directory}: {error}{state}"))
+        }
+    }
+
+    /// Returns the commands that start the restored members. `members` is the value of `--members`.
+    fn start_commands(&self, members: &[String], is_whole_cluster: bool) -> String {
+        let run = format!("\n  squall run {} --data {}", self.system.name, quote_path(&self.data));
+        let has_addresses = members.iter().all(|member| member.contains('='));
+        let is_default = self.names.iter().zip(1..).all(|(name, n)| *name == format!("n{n}"));
+        if is_whole_cluster && is_default && !has_addresses {
+            return format!("{run} --node-count {}", self.names.len());
+        }
+
+        let blank: Vec<_> = self.names.iter().map(|name| format!("{name}=HOST:PORT")).collect();
         let list = if has_addresses { members } else { &blank }.join(",");
         let start = |me| format!("{run} --me {me} --members {list} --listen HOST:PORT");
-        restored.iter().map(start).collect()
-    };
-    Ok(format!("Restored {} in {data}. To start:\n{commands}", restored.join(", ")))
+        self.chosen_names().into_iter().map(start).collect()
+    }
+
+    fn directory(&self, at: usize) -> PathBuf {
+        self.data.join(&self.names[at])
+    }
+
+    fn chosen_names(&self) -> Vec<&str> {
+        self.chosen.iter().map(|at| self.names[*at].as_str()).collect()
+    }
 }
 
 /// Returns the members' names in the order that `squall run` uses.
@@ -88,18 +217,26 @@ fn sorted_member_names(members: &[String], me: Option<&str>) -> Result<Vec<Strin
 }
 
 fn disk_error(error: DiskError) -> io::Error {
-    io::Error::other(error.to_string())
+    match error {
+        // Its own text is about a single write, and says that nothing was changed.
+        DiskError::Full => io::Error::new(ErrorKind::StorageFull, "no space left on the disk"),
+        error => io::Error::other(error.to_string()),
+    }
 }
 
 fn restore_member_files(
     system: &Descriptor,
-    path: &Path,
+    source: &mut File,
     directory: &Path,
     (names, me): (&[String], usize),
 ) -> io::Result<()> {
-    let (mut file, header) = Reader::open(path)?;
+    source.rewind()?;
+    let (mut file, header) = Reader::open(source)?;
     let member = StoppedMember::create(directory, system.name, (names, me), header.taken_ns);
-    let member = member.map_err(|error| io::Error::other(error.to_string()))?;
+    let member = member.map_err(|error| match error {
+        ServeError::Disk(error) => disk_error(error),
+        error => io::Error::other(error.to_string()),
+    })?;
     let mut target = RestoreTarget { member, group: None, unsynced_bytes: 0 };
     let all: Vec<_> = (0..).map(ActorId).take(names.len()).collect();
     for group in 0..system.group_count() {
@@ -113,19 +250,16 @@ fn restore_member_files(
             target.write_state(&EMPTY_SNAPSHOT_HEADER)?;
             state.chunks(UNSYNCED_BYTES_MAX).try_for_each(|bytes| target.write_state(bytes))?;
         } else {
-            let last =
-                file.next_if_kind(GROUP)?.ok_or_else(|| corruption_error("a group is missing"))?;
+            let last = file.next_group()?;
             if voters.contains(&all[me]) {
-                target.begin_group(&prefix, decode_group(&last)?, members)?;
+                target.begin_group(&prefix, last, members)?;
             }
         }
         while let Some(bytes) = file.next_if_kind(STATE)? {
             target.write_state(&bytes)?;
         }
-        while let Some(entry) = file.next_if_kind(ENTRY)? {
-            let (term, command) =
-                entry.split_first_chunk().ok_or_else(|| corruption_error("invalid entry"))?;
-            target.append_entry(Term(u64::from_le_bytes(*term)), command)?;
+        while let Some((term, command)) = file.next_entry()? {
+            target.append_entry(term, &command)?;
         }
         target.append_entry(Term(1), &restore_marker_entry())?;
         target.group = None;

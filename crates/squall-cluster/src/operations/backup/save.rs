@@ -1,5 +1,6 @@
 //! Takes a snapshot backup of a running cluster.
 
+use std::fs::File;
 use std::io;
 use std::path::Path;
 
@@ -7,14 +8,26 @@ use squall_replica::control::{EntryId, Index, Term};
 use squall_terminal::exit::Failure;
 
 use super::file::{CONTENTS, Header, STATE, Writer};
-use super::find_system;
+use super::{BackupOutput, find_system};
 use crate::operations::protocol::{Error, Request, call};
 use crate::operations::session::Session;
 use crate::system::Descriptor;
 
-pub(super) fn create_backup_file(path: &Path, system: &Descriptor) -> io::Result<Writer> {
+pub(super) fn begin_backup<'f>(file: &'f File, system: &Descriptor) -> io::Result<Writer<'f>> {
     let taken_ns = u64::try_from(jiff::Timestamp::now().as_nanosecond()).unwrap_or(1);
-    Writer::create(path, &Header { system: system.name.to_owned(), taken_ns })
+    Writer::begin(file, &Header { system: system.name.to_owned(), taken_ns })
+}
+
+/// Replaces the file at `path` with the output of `write`, unless that fails.
+pub(super) fn replace_file(
+    path: &Path,
+    write: impl FnOnce(&BackupOutput) -> Result<(&'static str, u64), Failure>,
+) -> Result<(&'static str, u64), Failure> {
+    let unwritable = |error| Failure::cannot_create(format!("{}: {error}", path.display()));
+    let output = BackupOutput::create(path).map_err(unwritable)?;
+    let saved = write(&output)?;
+    output.publish(true).and_then(|()| BackupOutput::sync_name(path)).map_err(unwritable)?;
+    Ok(saved)
 }
 
 /// Writes a backup of a running cluster. Returns the system's name and the file's size.
@@ -23,13 +36,26 @@ pub(super) fn create_backup_file(path: &Path, system: &Descriptor) -> io::Result
 /// Fails if the cluster stays unavailable or the file cannot be written.
 pub fn save(
     systems: &[&Descriptor],
-    mut session: Session,
+    session: Session,
     path: &Path,
 ) -> Result<(&'static str, u64), Failure> {
+    replace_file(path, |output| save_to(systems, session, output))
+}
+
+/// Like [`save`], but leaves it to the caller to verify and publish the backup.
+///
+/// # Errors
+/// See [`save`].
+pub fn save_to(
+    systems: &[&Descriptor],
+    mut session: Session,
+    output: &BackupOutput,
+) -> Result<(&'static str, u64), Failure> {
+    let path = output.destination();
     let system = find_system(systems, &session.report.system)?;
     let unwritable = |error| Failure::cannot_create(format!("{}: {error}", path.display()));
     let fatal = |error| Error::Refused(format!("{}: {error}", path.display()));
-    let mut file = create_backup_file(path, system).map_err(unwritable)?;
+    let mut file = begin_backup(output.file(), system).map_err(unwritable)?;
     for group in 0..system.group_count() {
         let start = file.position().map_err(unwritable)?;
         session.retry(group, &mut |channel| {

@@ -12,8 +12,8 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stderr;
 
 use super::file::{CONTENTS, ENTRY, STATE, Writer};
-use super::find_system;
-use super::save::create_backup_file;
+use super::save::{begin_backup, replace_file};
+use super::{BackupOutput, find_system, is_marked};
 use crate::run::member::serve_failure;
 use crate::system::{Descriptor, RescueContents, SurvivingMembers};
 
@@ -47,6 +47,23 @@ pub fn save_survivors(
     skips_lost: bool,
     path: &Path,
 ) -> Result<(&'static str, u64), Failure> {
+    replace_file(path, |output| {
+        save_survivors_to(systems, rescuers, directories, skips_lost, output)
+    })
+}
+
+/// Like [`save_survivors`], but leaves it to the caller to verify and publish the backup.
+///
+/// # Errors
+/// See [`save_survivors`].
+pub fn save_survivors_to(
+    systems: &[&Descriptor],
+    rescuers: &[(&str, RescueContents)],
+    directories: &[PathBuf],
+    skips_lost: bool,
+    output: &BackupOutput,
+) -> Result<(&'static str, u64), Failure> {
+    let path = output.destination();
     let with_log: Vec<_> = directories.iter().filter(|it| !has_only_shards(it)).cloned().collect();
     if with_log.is_empty() && !directories.is_empty() {
         return Err(Failure::data(
@@ -64,7 +81,7 @@ pub fn save_survivors(
         return Err(Failure::data(format!("back up a running {} cluster with --at", system.name)));
     }
     let unwritable = |error| Failure::cannot_create(format!("{}: {error}", path.display()));
-    let mut file = create_backup_file(path, system).map_err(unwritable)?;
+    let mut file = begin_backup(output.file(), system).map_err(unwritable)?;
     let mut lost_count = 0;
     for group in 0..system.group_count() {
         let member = match most_up_to_date_member(&mut members, system, group, skips_lost) {
@@ -97,6 +114,7 @@ fn has_only_shards(directory: &Path) -> bool {
     let mut names =
         fs::read_dir(directory).into_iter().flatten().flatten().map(|it| it.file_name());
     directory.join("shards").is_dir()
+        && !is_marked(directory)
         && !names.any(|it| it.to_string_lossy().starts_with("member."))
 }
 
@@ -249,7 +267,7 @@ fn most_up_to_date_member<'m, 's>(
 fn copy_group(
     member: &mut Survivor<'_>,
     prefix: &str,
-    file: &mut Writer,
+    file: &mut Writer<'_>,
 ) -> Result<io::Result<()>, Failure> {
     let mut written = Ok(());
     let mut sink = |piece: ArchiveItem<'_>| {
