@@ -268,6 +268,12 @@ step_operations() {
   python3 tests/operations/restarts.py "$squall"
 }
 
+# Kills backups and restores at each file operation, and makes each fail with a full disk.
+step_interruptions() {
+  use_release_build
+  python3 tests/operations/interruptions.py "$squall"
+}
+
 # Upgrades clusters from a release, and restores that release's backups.
 step_upgrades() {
   local old=$target/upgrades/squall-$1

@@ -1,8 +1,8 @@
 """Upgrades three-member clusters one member at a time, under continuous pipelined writes.
 
 It fails if an acknowledged write is lost, if writes stop, if a feature of OLD stops working, or if
-one above OLD's feature level is accepted before the last member is upgraded. NEW must also restore
-the backups that OLD took, and rescue the directories that OLD wrote.
+one above OLD's feature level is accepted before the last member is upgraded. NEW must also verify
+and restore the backups and exports that OLD took, and rescue the directories that OLD wrote.
 """
 
 from __future__ import annotations
@@ -26,6 +26,7 @@ from descriptors import SYSTEMS
 from features import FEATURES, Feature, stored_level
 from harness.checks import Failure, require
 from harness.cluster import Cluster, Member, groups
+from harness.ports import HOST
 from harness.processes import execute, init_script, log_tails, program
 from load import BATCH_KEYS
 from pipelined import CLIENTS, PipelinedLoad
@@ -76,6 +77,7 @@ class Upgrade:
             self.load.start()
             self.continues("start the old version", self.old)
             self.back_up("old")
+            self.export()
             self.rescue()
             self.upgrade_members()
             self.kill_all()
@@ -184,6 +186,14 @@ class Upgrade:
         execute(self.old.binary, "backup", file, "--at", address).succeeded()
         self.report(f"take {file.name}", self.load.acknowledged())
 
+    def export(self) -> None:
+        if SYSTEMS[self.name].is_redis:
+            file = self.directory / "old-keys.resp"
+            self.backups[file] = self.expected()
+            address = f"{HOST}:{self.cluster.running()[0].client_port}"
+            execute(self.old.binary, "backup", file, "--at", address).succeeded()
+            self.report(f"take {file.name}", self.load.acknowledged())
+
     def rescue(self) -> None:
         """Kills the old members, rescues copies of their directories, and restarts them."""
         members, file = self.cluster.running(), self.directory / "rescue.backup"
@@ -197,12 +207,26 @@ class Upgrade:
         self.cluster.start_all(self.old.binary)
         self.continues(f"take {file.name}", self.old)
 
+    def verify(self, file: Path) -> None:
+        """Requires that NEW accepts a backup, and rejects its first half."""
+        execute(self.new.binary, "backup", file, "--verify").succeeded()
+        half = file.with_suffix(".half")
+        half.write_bytes(file.read_bytes()[: file.stat().st_size // 2])
+        execute(self.new.binary, "backup", half, "--verify").refused("backup is")
+
     def restore(self, file: Path, expected: Expected) -> None:
         data, names = self.directory / f"from-{file.stem}", ["a", "b", "c"]
         flags = ["--data", data, "--members", ",".join(names)]
-        execute(self.new.binary, "restore", file, *flags).succeeded()
+        self.verify(file)
+        is_export = file.suffix == ".resp"
+        if not is_export:
+            execute(self.new.binary, "restore", file, *flags).succeeded()
         with Cluster(self.new.binary, self.name, data, names) as cluster:
             cluster.start_all()
+            if is_export:
+                signals.await_ready(cluster, cluster.running())
+                address = f"{HOST}:{cluster.running()[0].client_port}"
+                execute(self.new.binary, "restore", file, "--at", address).succeeded()
             with PipelinedLoad(cluster, CLIENTS[self.name], expected.receipts) as load:
                 load.start()
                 load.progress(load.client_type.DEPTH)

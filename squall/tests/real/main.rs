@@ -16,6 +16,7 @@ mod process_table;
 
 #[cfg(target_os = "linux")]
 mod address_space;
+mod backups;
 mod balancer;
 mod beginners;
 mod causes;

@@ -49,10 +49,12 @@ fn a_damaged_backup_restores_nothing() {
     for damaged in [&flipped[..], &whole[..whole.len() - 1], &whole[..whole.len() / 2]] {
         fs::write(shell.path("damaged"), damaged).unwrap();
         shell.run("restore damaged --data new").assert_code(65);
-        assert!(!shell.path("new/n1").exists());
+        let files = fs::read_dir(shell.path("new/n1")).unwrap();
+        assert!(files.map(|file| file.unwrap().file_name()).eq(["RESTORING"]));
     }
     shell.run("restore whole --data new").assert_code(0);
-    let again = shell.run("restore whole --data new");
+    shell.run(&format!("backup other --at {}", cluster.members[0].peers)).assert_code(0);
+    let again = shell.run("restore other --data new");
     assert!(again.stderr.contains("not empty"), "{again:#?}");
 }
 

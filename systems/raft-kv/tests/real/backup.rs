@@ -1,6 +1,6 @@
-//! Tests backups during leader changes, against scripted mock members.
+//! Tests backups during leader changes and failures, against scripted mock members.
 
-use std::io::{Read, Write};
+use std::io::{self, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -114,4 +114,36 @@ fn backup_counts_the_keys_of_a_moving_group_once() {
 #[test]
 fn a_backup_waits_while_a_group_has_no_leader() {
     assert_backup_complete(MockCluster { leaders: [1, 2], refusals: 1, ..MockCluster::default() });
+}
+
+#[test]
+fn a_backup_fails_if_a_replica_loses_its_link_after_the_last_key() {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let address = listener.local_addr().unwrap();
+    let (is_linked, is_over) = (AtomicBool::new(true), AtomicBool::new(false));
+    let answer = |verb: &[u8]| match verb {
+        b"INFO" => {
+            let status = if is_linked.load(Ordering::SeqCst) { "up" } else { "down" };
+            let text = format!("role:slave\r\nmaster_link_status:{status}\r\n");
+            format!("${}\r\n{text}\r\n", text.len())
+        }
+        b"CLUSTER" => "-ERR This instance has cluster support disabled\r\n".to_owned(),
+        b"DBSIZE" => ":0\r\n".to_owned(),
+        b"SCAN" => {
+            is_linked.store(false, Ordering::SeqCst);
+            "*2\r\n$1\r\n0\r\n*0\r\n".to_owned()
+        }
+        _ => "+OK\r\n".to_owned(),
+    };
+
+    let saved = thread::scope(|scope| {
+        let streams = listener.incoming().take_while(|_| !is_over.load(Ordering::SeqCst));
+        scope.spawn(|| streams.for_each(|stream| serve(stream.unwrap(), answer)));
+        let saved = backup::save(address, None, &mut io::sink());
+        is_over.store(true, Ordering::SeqCst);
+        TcpStream::connect(address).unwrap();
+        saved
+    });
+    let error = saved.unwrap_err().to_string();
+    assert!(error.ends_with("is a replica without a link to its primary"), "{error}");
 }

@@ -161,6 +161,12 @@ fn damaged_streams_and_databases_are_rejected() {
 }
 
 #[test]
+fn a_backup_of_an_older_version_is_valid_without_a_checksum() {
+    let summary = backup::verify(&mut backup_file(&STREAM_BACKUP)).unwrap();
+    assert_eq!((summary.keys, summary.has_checksum), (2, false));
+}
+
+#[test]
 fn a_name_in_two_databases_counts_as_two_keys() {
     backup::check(&mut backup_file(&["SELECT 1", "SET k v", "SELECT 0", "SET k v"])).unwrap();
     backup::check(&mut backup_file(&["SELECT 1", "SET k v", "SET k v"])).unwrap_err();

@@ -14,6 +14,7 @@ mod stream_rules;
 
 mod backup;
 mod backup_contents;
+mod backup_sources;
 mod batches;
 mod blocking;
 mod databases;

@@ -14,6 +14,7 @@ use squall_replica::control::{
 };
 use squall_tcp::{ServeError, StoppedMember};
 use squall_terminal::exit::Failure;
+use squall_terminal::out::print_stderr;
 
 use super::file::{CONTENTS, Reader, STATE};
 use super::marker::find_blocking_marker;
@@ -69,6 +70,7 @@ pub fn restore_from(
     }
 
     restore.write(input, &pending)?;
+    restore.warn_about_other_restore();
     let verb = if pending.is_empty() { "Already restored" } else { "Restored" };
     Ok(format!(
         "{verb} {} in {}. To start:\n{}",
@@ -151,6 +153,18 @@ impl Restore<'_> {
         members
             .iter()
             .try_for_each(|member| member.commit().map_err(self.failure_in(member.directory())))
+    }
+
+    /// An interrupted restore with other members may still block the ones that are now complete.
+    fn warn_about_other_restore(&self) {
+        let mut names = self.chosen_names().into_iter();
+        if let Some(marked) = names.find_map(|name| find_blocking_marker(&self.data, name)) {
+            print_stderr(&format!(
+                "warning: {} holds an incomplete restore; finish it or empty that directory before \
+                 you start these members",
+                quote_path(&marked)
+            ));
+        }
     }
 
     /// Returns a function that describes an error, and the state that it has left behind.

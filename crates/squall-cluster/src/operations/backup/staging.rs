@@ -3,7 +3,7 @@
 //! The files are staged inside the directory, which is itself never renamed or removed. It can
 //! therefore be a mount point or a symbolic link.
 
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -53,13 +53,15 @@ impl StagedMember {
     pub(super) fn install(&mut self, members: &[&str]) -> io::Result<()> {
         let stage = self.stage();
         let names = fs::read_dir(&stage)?.map(|entry| Ok(entry?.file_name()));
-        let names: Vec<OsString> = names.collect::<io::Result<_>>()?;
+        let mut names: Vec<OsString> = names.collect::<io::Result<_>>()?;
+        // A member's hidden files are temporary.
+        names.retain(|name| !is_hidden(name));
         self.marker.record(&names, members)?;
 
         for name in &names {
             fs::rename(stage.join(name), self.directory.join(name))?;
         }
-        fs::remove_dir(stage)?;
+        self.remove_stage()?;
         sync_directory(&self.directory)
     }
 
@@ -93,10 +95,14 @@ pub(super) fn find_existing_file(directory: &Path) -> io::Result<Option<OsString
 
     let listed = listed_files(directory);
     names.retain(|name| {
-        let text = name.to_string_lossy();
-        !text.starts_with('.') && !HARMLESS_NAMES.contains(&&*text) && !listed.contains(name)
+        let is_harmless = HARMLESS_NAMES.iter().any(|harmless| name == harmless);
+        !is_harmless && !is_hidden(name) && !listed.contains(name)
     });
     Ok(names.into_iter().min())
+}
+
+fn is_hidden(name: &OsStr) -> bool {
+    name.as_encoded_bytes().starts_with(b".")
 }
 
 /// Returns whether a member holds the lock of a directory.
