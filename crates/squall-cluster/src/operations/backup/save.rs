@@ -1,5 +1,6 @@
 //! Takes a snapshot backup of a running cluster.
 
+use std::cell::Cell;
 use std::fs::File;
 use std::io;
 use std::path::Path;
@@ -54,11 +55,16 @@ pub fn save_to(
     let path = output.destination();
     let system = find_system(systems, &session.report.system)?;
     let unwritable = |error| Failure::cannot_create(format!("{}: {error}", path.display()));
-    let fatal = |error| Error::Refused(format!("{}: {error}", path.display()));
+    let has_write_failed = Cell::new(false);
+    let fatal = |error| {
+        has_write_failed.set(true);
+        Error::Refused(format!("{}: {error}", path.display()))
+    };
+
     let mut file = begin_backup(output.file(), system).map_err(unwritable)?;
     for group in 0..system.group_count() {
         let start = file.position().map_err(unwritable)?;
-        session.retry(group, &mut |channel| {
+        let saved = session.retry(group, &mut |channel| {
             file.truncate(start).map_err(fatal)?;
             if system.restore.is_some() {
                 let mut sink = |record: &[u8]| file.write_record(CONTENTS, record).map_err(fatal);
@@ -69,7 +75,13 @@ pub fn save_to(
             let (term, index) = call(channel, &Request::Export(group), &mut sink)?;
             file.update_group_header(start, EntryId { term: Term(term), index: Index(index) })
                 .map_err(fatal)
-        })?;
+        });
+        match saved {
+            Err(failure) if has_write_failed.get() => {
+                return Err(Failure::cannot_create(failure.into_text()));
+            }
+            saved => saved?,
+        }
     }
     Ok((system.name, file.finish().map_err(unwritable)?))
 }
