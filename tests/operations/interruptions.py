@@ -46,6 +46,7 @@ FAULTS = {"kill": "signal=KILL", "full disk": "error=ENOSPC"}
 MIDDLE_SHARD_DIRECTORY = re.compile(r'(shards/|shards>, ")(?!00|ff)[0-9a-f]{2}"')
 # These files hold a process ID, and reserved space.
 VOLATILE_FILES = ("LOCK", "SPARE")
+STAGE = ".squall-restore/"
 MEMBERS = ("n1", "n2")
 CONFIGURATION_ERROR = 78
 
@@ -117,21 +118,20 @@ class Scenario:
         self.command: list[object] = []
         # The results that a real cluster has shown to be complete.
         self.proven: list[object] = []
+        # The states from which the command has been repeated. Many interruptions leave equal ones.
+        self.repeated: list[Tree] = []
 
     def reset(self) -> None:
         """Creates the old state."""
         shutil.rmtree(self.work, ignore_errors=True)
         self.work.mkdir()
 
-    def classify(self, before: Tree) -> str:
+    def classify(self, before: Tree, tree: Tree) -> str:
         """Returns `old`, `new` or `refusal`, or fails."""
         raise NotImplementedError
 
     def repeat(self, state: str) -> None:
         execute(*self.command).succeeded()
-
-    def litter(self) -> list[str]:
-        return [path for path in read_tree(self.work) if Path(path).name.startswith(".")]
 
 
 class Backup(Scenario):
@@ -145,8 +145,8 @@ class Backup(Scenario):
         if self.replaces:
             shutil.copy(self.subject.older, self.file)
 
-    def classify(self, before: Tree) -> str:
-        if read_tree(self.work).get(self.file.name) == before.get(self.file.name):
+    def classify(self, before: Tree, tree: Tree) -> str:
+        if tree.get(self.file.name) == before.get(self.file.name):
             return "old"
         execute(self.subject.binary, "backup", self.file, "--verify").succeeded()
 
@@ -188,13 +188,16 @@ class Restore(Scenario):
         self.data, self.names = self.work / "data", names
         flags = ["--data", self.data, "--members", ",".join(names)]
         self.command = [subject.binary, "restore", subject.latest, *flags]
+        self.refused: list[Tree] = []
 
-    def classify(self, before: Tree) -> str:
-        tree = read_tree(self.work)
-        is_marked = any(path.lower().endswith("restoring") for path in tree)
-        if is_marked:
-            self.require_refusals()
-            require(read_tree(self.work) == tree, "a refused start changed the directory")
+    def classify(self, before: Tree, tree: Tree) -> str:
+        if any(path.lower().endswith("restoring") for path in tree):
+            # A member never reads the staged files.
+            visible = {path: digest for path, digest in tree.items() if STAGE not in path}
+            if visible not in self.refused:
+                self.require_refusals()
+                require(read_tree(self.work) == tree, "a refused start changed the directory")
+                self.refused.append(visible)
             return "refusal"
         if tree == before:
             return "old"
@@ -228,21 +231,22 @@ class RepeatedRestore(Restore):
 
     def __init__(self, subject: Subject, title: str) -> None:
         super().__init__(subject, title, MEMBERS[:1])
-        self.last_rename: Operation | None = None
-
-    def reset(self) -> None:
-        if not self.last_rename:
-            self.prepare_disk()
-            renames = [found for found in list_operations(self) if "rename" in found.call]
-            self.last_rename = renames[-1]
+        self.interrupted = subject.directory / "interrupted"
         self.prepare_disk()
-        interrupt(self, self.last_rename, "kill")
+        renames = [operation for operation in list_operations(self) if "rename" in operation.call]
+        self.prepare_disk()
+        interrupt(self, renames[-1], "kill")
+        self.work.rename(self.interrupted)
 
     def prepare_disk(self) -> None:
         super().reset()
         (self.work / "disk/lost+found").mkdir(parents=True)
         self.data.mkdir()
         (self.data / self.names[0]).symlink_to(self.work / "disk")
+
+    def reset(self) -> None:
+        super().reset()
+        shutil.copytree(self.interrupted, self.work, symlinks=True, dirs_exist_ok=True)
 
     def repeat(self, state: str) -> None:
         super().repeat(state)
@@ -297,7 +301,8 @@ def check_interruption(scenario: Scenario, operation: Operation, fault: str) -> 
     scenario.reset()
     before = read_tree(scenario.work)
     outcome = interrupt(scenario, operation, fault)
-    state = scenario.classify(before)
+    tree = read_tree(scenario.work)
+    state = scenario.classify(before, tree)
 
     # What the command reports must be true.
     require(outcome.status != 0 or state == "new", f"it succeeded, but left {state}:\n{outcome}")
@@ -307,9 +312,13 @@ def check_interruption(scenario: Scenario, operation: Operation, fault: str) -> 
         require(claims_refusal == (state == "refusal"), f"the state is {state}, but:\n{outcome}")
         require("nothing was changed" not in outcome.output, f"a false claim:\n{outcome}")
 
-    scenario.repeat(state)
-    require(scenario.classify(before) == "new", "the repeated command did not complete")
-    require(not scenario.litter(), f"the repeated command left {scenario.litter()}")
+    if tree not in scenario.repeated:
+        scenario.repeated.append(tree)
+        scenario.repeat(state)
+        after = read_tree(scenario.work)
+        require(scenario.classify(before, after) == "new", "the repeated command did not complete")
+        litter = [path for path in after if Path(path).name.startswith(".")]
+        require(not litter, f"the repeated command left {litter}")
     return state
 
 
