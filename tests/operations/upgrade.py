@@ -74,10 +74,10 @@ class Upgrade:
         with self.cluster, self.load:
             self.cluster.start_all(self.old.binary)
             self.write_types("old", self.cluster.running()[0])
+            self.export()
             self.load.start()
             self.continues("start the old version", self.old)
             self.back_up("old")
-            self.export()
             self.rescue()
             self.upgrade_members()
             self.kill_all()
@@ -187,6 +187,7 @@ class Upgrade:
         self.report(f"take {file.name}", self.load.acknowledged())
 
     def export(self) -> None:
+        """Exports the keys of every type. Under load, this would slow down all later steps."""
         if SYSTEMS[self.name].is_redis:
             file = self.directory / "old-keys.resp"
             self.backups[file] = self.expected()
