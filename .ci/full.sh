@@ -271,7 +271,7 @@ step_operations() {
 # Kills backups and restores at each file operation, and makes each fail with a full disk.
 step_interruptions() {
   use_release_build
-  python3 tests/operations/interruptions.py "$squall"
+  python3 tests/operations/interruptions.py "$squall" --systems "$1"
 }
 
 # Upgrades clusters from a release, and restores that release's backups.
