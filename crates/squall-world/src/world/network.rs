@@ -591,7 +591,6 @@ impl World {
         let watch = self.triggers.is_armed().then(|| {
             WriteWatch::start(&self.triggers, &self.plan, &receiver.name, &mut *self.hosts[host])
         });
-        let watch = watch.flatten();
         if self.hosts[host].step(at, input, &mut self.out) == Progress::Busy
             && self.unflushed.last() != Some(&host)
         {
@@ -610,7 +609,7 @@ impl World {
         if self.triggers.is_armed() {
             self.match_message_triggers(src, dest, name, e, false);
         }
-        if let Some(watch) = watch {
+        if let Some(watch) = watch.flatten() {
             self.interrupt_write(&watch, host, at.lineage.0, e);
         }
         if let Event::Deliver { envelope, .. } = self.queue.event_mut(slot) {
