@@ -20,8 +20,9 @@ use super::{
 };
 use crate::{from_scratch, platform};
 
-const NO_PARALLELISM: &str = "It needs two CPU cores, or Go's race detector and the starter's \
-    layout. go build -race shows whether the detector is available.";
+const NO_PARALLELISM: &str = "It needs two CPU cores.";
+const NO_RACE_DETECTOR: &str = "It ran without Go's race detector, which finds most missing locks. \
+    Run go build -race to see what the detector needs; on Linux, that is a C compiler.";
 
 /// Checks the threaded rules of the same star as `ordinary`.
 pub(super) fn check(ordinary: &Rules<'_>, launcher: &Path) -> Result<RulesOutcome, Failure> {
@@ -36,17 +37,21 @@ pub(super) fn check(ordinary: &Rules<'_>, launcher: &Path) -> Result<RulesOutcom
     let titles = list_titles(&rules, &subject).map_err(invalid_script_error)?;
     let count = titles.len();
 
-    // Python switches threads on one core too, and Node.js has a single thread.
+    // `gap` is the reason why a pass would prove too little. A guided Go project needs the race
+    // detector. Any other Go program needs two cores, whereas Python switches threads on one core
+    // too, and Node.js has a single thread.
     let project = launcher.ancestors().nth(2).unwrap_or(launcher);
+    let is_guided_go =
+        project.join("server.go").is_file() && !from_scratch::is_exercise_dir(project);
     let has_cores = thread::available_parallelism().is_ok_and(|cores| cores.get() > 1);
-    let mut can_find_races = has_cores || !project.join("go.mod").is_file();
-    if count > 0
-        && project.join("server.go").is_file()
-        && !from_scratch::is_exercise_dir(project)
-        && let Some(instrumented) = race_detector::build(project, launcher)?
-    {
-        subject = TestedProgram::Service(instrumented, ClockKind::Wall);
-        can_find_races = true;
+    let mut gap = None;
+    if is_guided_go && count > 0 {
+        match race_detector::build(project, launcher)? {
+            Some(instrumented) => subject = TestedProgram::Service(instrumented, ClockKind::Wall),
+            None => gap = Some(NO_RACE_DETECTOR),
+        }
+    } else if project.join("go.mod").is_file() && !has_cores {
+        gap = Some(NO_PARALLELISM);
     }
 
     let mut skipped = Vec::new();
@@ -61,10 +66,10 @@ pub(super) fn check(ordinary: &Rules<'_>, launcher: &Path) -> Result<RulesOutcom
         }
 
         match result {
-            AttemptOutcome::Passed if can_find_races => {}
             AttemptOutcome::Passed => {
-                let why = NO_PARALLELISM.to_owned();
-                skipped.push(SkippedRule { title, why, cause: SkipCause::Simulation });
+                if let Some(why) = gap.map(str::to_owned) {
+                    skipped.push(SkippedRule { title, why, cause: SkipCause::Simulation });
+                }
             }
             AttemptOutcome::Skipped(rule) => skipped.push(rule),
             AttemptOutcome::Failed(violation) => {
