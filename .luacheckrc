@@ -16,12 +16,12 @@ stds.native = {
 }
 
 local common = {
-  "check", "exclude", "fail", "hint", "is_number", "matches", "rule", "skip",
+  "check", "check_with_hint", "exclude", "fail", "hint", "is_number", "matches", "rule", "skip",
 }
 local prelude = {
   "call", "clear", "connect", "crash_during_recovery", "highlight", "kill", "note", "on", "receive",
   "receive_all", "reply", "request", "restart", "send", "sleep", "start", "lose_power", "translate",
-  "step_clock",
+  "step_clock", "pause_for",
 }
 local monitor = {
   "blame", "invariant", "is_node", "now", "on_end", "on_kill", "on_receive", "on_request",
@@ -68,7 +68,7 @@ files["crates/squall-learn/src/rules/prelude.lua"] = {
       fields = {
         "connect", "erase", "is_service", "kill", "receive", "record", "request", "respond", "send",
         "highlight", "lose_power", "snapshot", "start", "tear", "unsynced_name",
-        "is_virtual", "step_clock",
+        "is_virtual", "step_clock", "pause",
       },
     },
   },

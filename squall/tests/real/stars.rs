@@ -51,7 +51,12 @@ impl Course {
     }
 
     fn learn(&self, args: &str) -> CommandOutput {
+        self.learn_with_env(args, &[])
+    }
+
+    fn learn_with_env(&self, args: &str, env: &[(&str, &str)]) -> CommandOutput {
         let mut command = self.0.command(&format!("learn {args}"));
+        command.envs(env.iter().copied());
         command.env("SQUALL_LESSONS_DIR", self.0.path("lessons"));
         command.env("SQUALL_PROJECTS_DIR", self.0.path("projects"));
         if self.0.path("work").exists() {
@@ -105,6 +110,79 @@ fn a_failed_run_is_explained_by_the_rule_that_names_its_bug() {
     let ended = course.learn("check 1");
     ended.assert_code(1).assert_stdout_contains("Rule: Precise.");
     ended.assert_stdout_contains("A run with clients failed too");
+}
+
+#[test]
+fn a_failed_assertion_gets_its_own_hint_and_leaves_the_rules_hint_to_the_others() {
+    let rules = "rule('Two checks.', function()
+        hint 'General advice.'
+        check_with_hint('Specific advice.', FIRST, 'The first check failed.')
+        fail 'The second check failed.'
+    end)";
+    for (first, hint) in [("false", "Hint: Specific advice."), ("true", "Hint: General advice.")] {
+        let course = Course::new(&rules.replace("FIRST", first)).with_echo_node();
+        course.learn("check 1 --rules").assert_code(1).assert_stdout_contains(hint);
+    }
+}
+
+#[test]
+fn a_node_that_exits_in_a_rule_does_not_get_the_rules_hint() {
+    let rules = "rule('Exit.', function()
+        hint 'Unrelated advice.'
+        start {}
+        call('c1', { type = 'quit' })
+    end)";
+    let course = Course::new(rules).with_echo_node();
+    // Without an error in the log, a busy machine could be the cause.
+    let exit = "import sys\nnode.on('quit')(lambda _: sys.exit('Error: quit'))\nnode.run()";
+    course.write("01-echo/node.py", &course.0.read("01-echo/node.py").replace("node.run()", exit));
+
+    let ended = course.learn("check 1 --rules");
+    ended.assert_code(1).assert_stdout_contains("The program failed");
+    assert!(!ended.stdout.contains("Unrelated advice."), "{}", ended.stdout);
+}
+
+#[test]
+fn a_paused_node_fires_each_overdue_timer_once() {
+    let rules = r#"
+        rule("Pause.", function()
+          start {}
+          pause_for(86400)
+          local ticks = receive_all({ body = { type = "tick" } }, 0)
+          check(#ticks == 1 and ticks[1].body.now == 86400, "The node sent %s.", ticks)
+
+          local copy = start_copy("n2", { "n1", "n2" })
+          copy:pause_for(3600)
+          check(copy:receive().body.now == 3600 and not copy:receive(), "The copy kept running.")
+        end)"#;
+    let course = Course::new(rules).with_echo_node();
+    let timer = "node.every(60, lambda: node.send('n3', {'type': 'tick', 'now': node.now()}))";
+    let program = course.0.read("01-echo/node.py");
+    course
+        .write("01-echo/node.py", &program.replace("node.run()", &format!("{timer}\nnode.run()")));
+    course.learn("check 1 --rules").assert_stdout_contains(PASSED);
+}
+
+// On macOS, the race detector works without cgo.
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "needs go 1.22, and a C compiler for its race detector"]
+fn a_rule_on_real_threads_is_skipped_if_the_race_detector_cannot_run() {
+    let course = Course::new("threaded_rule('Threads.', function() start {} end)");
+    course.learn("start s1 --from-scratch --dir work").assert_code(0);
+    fs::remove_file(course.0.path("work/squall-run.toml")).unwrap();
+    course.write("work/server.go", &fixture("clock.go"));
+    course.write("work/go.mod", "module server\n\ngo 1.22\n");
+
+    let check =
+        |cgo| course.learn_with_env("check --rules --json", &[("CGO_ENABLED", cgo), ("CC", "cc")]);
+    let without_detector = check("0");
+    without_detector.assert_code(0).assert_stdout_contains(r#""rule":"Threads.""#);
+    without_detector.assert_stdout_contains("without Go's race detector");
+
+    let with_detector = check("1");
+    with_detector.assert_code(0).assert_stdout_contains(r#""verdict":"held""#);
+    assert!(!with_detector.stdout.contains("Threads."), "{}", with_detector.stdout);
 }
 
 #[test]

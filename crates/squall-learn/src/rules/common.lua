@@ -37,6 +37,12 @@ function check(condition, text, ...)
   return condition
 end
 
+-- Like `check`, with a hint for this assertion only.
+function check_with_hint(advice, condition, ...)
+  if not condition then hint(advice) end
+  return check(condition, ...)
+end
+
 function skip(text)
   error({ skipped = text }, 0)
 end

@@ -20,6 +20,11 @@ function Copy:now()
   return self.host.now()
 end
 
+-- The copy's overdue timers fire in its next `receive`.
+function Copy:pause_for(seconds)
+  self.host.pause(seconds)
+end
+
 function Copy:stop()
   self.host.kill()
 end

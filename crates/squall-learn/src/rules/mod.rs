@@ -379,7 +379,15 @@ impl<'a> Rules<'a> {
         let field = |name: &str| Some(error.as_table()?.get::<BString>(name).ok()?.to_string());
         let mut hint: Option<String> = rule.get("hint")?;
         let text = match (&host.error, field("skipped"), field("failure")) {
-            (Some(StandaloneError::Failed(why)), ..) => format!("The program failed: {why}."),
+            (Some(StandaloneError::Failed(why)), ..) => {
+                // A node's exit or hang is not what the rule's hint explains, except at start-up,
+                // where the node reads the files that the rule has left behind.
+                let is_starting = definitions.get::<Option<bool>>("is_starting")? == Some(true);
+                if host.service.is_none() && !is_starting {
+                    hint = None;
+                }
+                format!("The program failed: {why}.")
+            }
             (Some(_), ..) => return Ok(None),
             (None, Some(why), _) if !self.is_strict => {
                 // An exception explains a missing message better than the program's design does.

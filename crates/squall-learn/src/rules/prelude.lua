@@ -5,6 +5,7 @@ local inbox, handlers, requests, last_id = {}, {}, {}, 0
 local name, options, is_running
 -- Scripted peers respond at once, so an endless exchange would keep virtual time from advancing.
 local BURST_MAX, burst = 10000, {}
+local ENDLESS_HINT = "Does your node answer every such response with another request, at once?"
 
 local function unchanged(message) return message end
 local to_script, to_node = unchanged, unchanged
@@ -49,7 +50,8 @@ local function pump(deadline)
 
   burst = now() == burst.time and burst or { time = now(), count = 0 }
   burst.count = burst.count + 1
-  check(burst.count <= BURST_MAX, "The node is in an endless exchange of %s messages with %s.",
+  check_with_hint(ENDLESS_HINT, burst.count <= BURST_MAX,
+    "The node is in an endless exchange of %s messages with %s.",
     type(message.body) == "table" and message.body.type or "its", message.dest or "a peer")
   if message.status then
     message.src, message.dest = name, requests[message.response_to]
@@ -163,7 +165,9 @@ local function boot()
   host.start(name, program, options.env or {}, options.listens or program == "server")
   if options.is_service then return end
   local init = { type = "init", node_id = name, node_ids = options.nodes }
+  rules.is_starting = true
   check(receive(request("c0", init), 20), "The node did not respond to init.")
+  rules.is_starting = false
 end
 
 function start(given)
@@ -195,6 +199,16 @@ function step_clock(seconds)
   end
   note(("%s's wall clock steps by %+g s"):format(name, seconds))
   host.step_clock(math.floor(seconds * 1000))
+end
+
+function pause_for(seconds)
+  if options.is_service or not host.is_virtual then
+    skip("The program runs in real time, where this rule cannot pause it for hours. "
+      .. "Use the timers of squall's library instead of threads, sleep or timers of your own.")
+  end
+  note(("%s is paused for %g s"):format(name, seconds))
+  host.pause(seconds)
+  sleep(0)
 end
 
 function restart(seconds)

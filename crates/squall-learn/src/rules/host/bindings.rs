@@ -90,6 +90,12 @@ fn process_functions(lua: &Lua, host: &SharedHost) -> Result<Table> {
         host.kill();
         Ok(())
     })?;
+    define_function(private, "pause", |_, host, seconds: f64| {
+        let duration = Duration::try_from_secs_f64(seconds).map_err(Error::runtime)?;
+        let process = host.process.as_mut().ok_or_else(|| Error::runtime("no node is running"))?;
+        process.pause(duration);
+        Ok(())
+    })?;
     define_function(private, "send", |_, host, message| host.send(message))?;
     define_function(private, "receive", |lua, host, deadline: f64| {
         let deadline = Duration::try_from_secs_f64(deadline).map_err(Error::runtime)?;

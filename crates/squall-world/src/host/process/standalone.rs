@@ -194,6 +194,14 @@ impl StandaloneProcess {
         }
     }
 
+    /// Advances virtual time while the program does not run. Its overdue timers fire in the next
+    /// [`Self::receive`], so the cost does not depend on the duration. Has no effect in real time.
+    pub fn pause(&mut self, duration: Duration) {
+        if let TimeSource::Virtual(time) = &mut self.time {
+            time.now = time.now.saturating_add(duration);
+        }
+    }
+
     /// Returns how the program has exited, if it has.
     pub fn exit_status(&mut self) -> Option<String> {
         self.channel.exit_status()
