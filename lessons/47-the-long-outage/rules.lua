@@ -1,5 +1,7 @@
 -- The rules play the clients and the server, and count fetches, so they accept any design.
 
+local Outage = include("47", "outage.lua")
+
 local FETCH = { dest = "s1", body = { type = "fetch" } }
 local RATE = 25
 
@@ -46,7 +48,8 @@ local function start_healthy(requests)
   on({ dest = "c1", body = { code = 11 } }, function() rejections = rejections + 1 end)
   recover()
   send_load(requests)
-  check(fetches <= requests, "A healthy server got %s fetches for %s requests.", fetches, requests)
+  check_with_hint("Does your node fetch again, although the first fetch has succeeded?",
+    fetches <= requests, "A healthy server got %s fetches for %s requests.", fetches, requests)
 end
 
 local function check_lost_fetch()
@@ -80,6 +83,19 @@ rule("A lone request for a stalled server fails in time.", function()
   check(rejections == 1, "The client did not get error 11, once and within 5 s.")
 end)
 
+rule("Concurrent requests for one key each get a response.", function()
+  hint "Several requests can wait for the same key. Does each get exactly one response?"
+  start_healthy(50)
+  stall()
+  local requests = 5
+  for _ = 1, requests do request("c1", { type = "get", key = 0, servers = { "s1" } }) end
+  successes = 0
+  recover()
+  sleep(5)
+  check(successes + rejections == requests, "%s requests for one key got %s responses.",
+    requests, successes + rejections)
+end)
+
 rule("A stall does not multiply the load, and leaves no lasting damage.", function()
   hint [[How many fetches does the server receive per request while it stalls? What is meant to
     limit that number, and does it ever take effect?]]
@@ -101,24 +117,48 @@ rule("A stall does not multiply the load, and leaves no lasting damage.", functi
   check_lost_fetch()
 end)
 
+local function stall_for_a_day()
+  start_healthy(50)
+  stall()
+  Outage.pass_day(function() get("c1") end)
+  send_load(3 * RATE)
+end
+
+rule("A stall of a day leaves no lasting damage.", function()
+  hint [[A stall can last for any length of time. Does a debt or a delay keep growing while it does?
+    Does your node ever stop trying the server?]]
+  stall_for_a_day()
+  recover()
+  sleep(10)
+  send_load(50)
+  check_lost_fetch()
+end)
+
+local function check_quick_recovery(advice)
+  recover()
+  send_load(3 * RATE)
+  send_load(RATE)
+  check_with_hint(advice, successes >= RATE,
+    "3 s after the stall, only %s of %s requests succeeded.", successes, RATE)
+end
+
 rule("A server that has stalled receives only probes, until it recovers.", function()
-  hint "Does a healthy server receive one fetch per request?"
+  hint [[Even first attempts pile up at a stalled server. After many failures in a row, do you
+    reject requests without a fetch, apart from an occasional probe?]]
   start_healthy(25)
   for _ = 1, 2 do
-    hint [[Even first attempts pile up at a stalled server. After many failures in a row, do you
-      reject requests without a fetch, apart from an occasional probe?]]
     stall()
     send_load(3 * RATE)
     send_load(4 * RATE)
     check(fetches <= 20, "From 3 s to 7 s into a stall, the server received %s fetches.", fetches)
-
-    hint "How often do you send a probe? Does its success end the rejections?"
-    recover()
-    send_load(3 * RATE)
-    send_load(RATE)
-    check(successes >= RATE, "3 s after the stall, only %s of %s requests succeeded.",
-      successes, RATE)
+    check_quick_recovery("How often do you send a probe? Does its success end the rejections?")
   end
+end, 3)
+
+rule("Requests succeed within 3 s after a stall of a day.", function()
+  hint "Does your node keep probing for as long as the server stalls?"
+  stall_for_a_day()
+  check_quick_recovery("Is there a limit on the number of probes, or none on the time between two?")
 end, 3)
 
 rule("A partial failure neither multiplies the load nor stops the other requests.", function()

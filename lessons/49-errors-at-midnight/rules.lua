@@ -22,6 +22,7 @@ local function start_servers()
   on({ dest = "c1" }, function(response)
     if response.body.type == "get_ok" then return end
     highlight(response)
+    hint "Which error did the client get? Which value caused it, and where was that value computed?"
     fail("A request failed, although both servers are healthy.")
   end)
 end
@@ -89,7 +90,8 @@ local function get(key, current)
 end
 
 local function check_lifetime(key, step_seconds)
-  check(get(key, "old") == "old", "Key %s did not get its value.", key)
+  check_with_hint("After a miss, do you return the value of the server's response unchanged?",
+    get(key, "old") == "old", "Key %s did not get its value.", key)
   if step_seconds then
     step_clock(step_seconds)
     highlight()
@@ -106,6 +108,21 @@ rule("A value is cached for its time to live.", function()
   start { nodes = { "n1" } }
   check_lifetime(0)
   check_lifetime(1)
+end)
+
+rule("Concurrent requests for one key each get their value.", function()
+  hint "Several requests can miss the cache for the same key. Does each get a response?"
+  start { nodes = { "n1" } }
+  local pending = {}
+  for index = 1, 5 do
+    pending[index] = request("c1", { type = "get", key = 0, servers = SERVERS })
+  end
+
+  on(FETCH, function(fetch) reply(fetch, { type = "fetch_ok", value = "value", ttl_ms = 2000 }) end)
+  for index, pattern in ipairs(pending) do
+    check(matches(receive(pattern), { body = { value = "value" } }),
+      "Request %s of %s for one key did not get the value.", index, #pending)
+  end
 end)
 
 rule("The trigger does not change how long a value is cached.", function()

@@ -1,5 +1,7 @@
 -- Each rule runs one of the three roles, and scripts the others with the lesson's messages.
 
+local Outage = include("47", "outage.lua")
+
 local NODES = { "locks", "store", "n1", "n2" }
 local HELD = { type = "error", code = 11, text = "the lock is held" }
 local STALE = { type = "error", code = 22, text = "stale token" }
@@ -9,11 +11,17 @@ local LEASE_SECONDS_MAX = 1.5
 -- Limit: After a restart, the lock server grants a lease within 3 s.
 local RESTART_SECONDS = 3
 local POLL_SECONDS = 0.25
+local UNKNOWN_OUTCOMES = { [0] = true, [13] = true }
 
-local function acquire(worker)
+local FREE_HINT = "Is the lock free at the start, after its release, and when its lease has ended?"
+
+local function acquire(worker, advice)
   local response = call(worker, { type = "acquire" })
-  check(response.type == "acquire_ok", "The lock should be free, but %s got %s.", worker, response)
-  check(is_number(response.token), "The token in %s is not a number.", response)
+  check_with_hint(advice or FREE_HINT, response.type == "acquire_ok",
+    "The lock should be free, but %s got %s.", worker, response)
+  check_with_hint("Does acquire_ok carry the lease's token, a positive integer?",
+    is_number(response.token) and response.token > 0,
+    "The token in %s is not a positive number.", response)
   return response.token
 end
 
@@ -25,8 +33,9 @@ end
 
 local function release(worker, token) send(worker, { type = "release", token = token }) end
 
-local function check_higher(token, previous)
-  check(token > previous, "The lock server issued token %s after token %s.", token, previous)
+local function check_higher(token, previous, advice)
+  check_with_hint(advice or "Does each lease get a higher token than all earlier ones?",
+    token > previous, "The lock server issued token %s after token %s.", token, previous)
   return token
 end
 
@@ -37,22 +46,27 @@ local function save_file(worker, token, elements)
 end
 
 local function check_accepted(response)
-  check(response.type ~= "error", "A request with the highest token got %s.", response)
+  check_with_hint("Do you accept every token that equals or exceeds the highest so far?",
+    response.type ~= "error", "A request with the highest token got %s.", response)
 end
 
 local function check_rejected(response)
   check(response.code == STALE.code, "A stale token got %s instead of error 22.", response)
 end
 
-local function check_elements(body, expected)
+local function check_elements(body, expected, advice)
   table.sort(body.elements)
-  check(equal(body.elements, list(expected)),
+  check_with_hint(advice, equal(body.elements, list(expected)),
     "The elements are %s, but should be %s.", body.elements, expected)
 end
 
+local function check_file(expected)
+  check_elements(call("n1", { type = "peek" }), expected,
+    "Does every accepted save replace the file, and does nothing else change it?")
+end
+
 rule("The lock has one holder at a time, and each lease has a higher token.", function()
-  hint [[Does each acquire_ok carry a higher token? Does the lock stay held until its release, even
-    for a second request from the same node?]]
+  hint "Does the lock stay held until its release, even for a second request from the same node?"
   start { nodes = NODES }
 
   local token = -math.huge
@@ -75,9 +89,9 @@ rule("A lease expires after one second.", function()
   sleep(LEASE_SECONDS_MIN - slack(0.3))
   check_held("n2")
 
-  hint "The holder may have crashed. When does its lease end? A refused request must not extend it."
   sleep(LEASE_SECONDS_MAX - LEASE_SECONDS_MIN + slack(0.5))
-  check_higher(acquire("n2"), token)
+  check_higher(acquire("n2", [[The holder may have crashed. When does its lease end? A refused
+    request must not extend it.]]), token)
 end, 1)
 
 rule("A late release does not end a later lease.", function()
@@ -95,8 +109,8 @@ rule("A late release does not end a later lease.", function()
 end, 1)
 
 rule("The storage server rejects a former holder.", function()
-  hint [[Does the storage server remember its highest token, and reject only lower ones? A rejected
-    request must change neither the file nor that token.]]
+  hint [[Does the storage server remember its highest token, and reject all lower ones? A rejected
+    request must not change that token.]]
   start { nodes = NODES, name = "store" }
   check_accepted(load_file("n1", 9))
   note("n1 pauses, and its lease expires")
@@ -107,11 +121,11 @@ rule("The storage server rejects a former holder.", function()
   check_rejected(save_file("n1", 9, { 1 }))
   sleep(5)
   check_rejected(save_file("n1", 9, { 1 }))
-  check_elements(call("n1", { type = "peek" }), { 2 })
+  check_file { 2 }
 
   check_accepted(load_file("n1", 15))
   check_accepted(save_file("n1", 15, { 1, 2 }))
-  check_elements(call("n1", { type = "peek" }), { 1, 2 })
+  check_file { 1, 2 }
 end)
 
 rule("A former holder cannot save between the new holder's load and save.", function()
@@ -126,6 +140,40 @@ rule("A former holder cannot save between the new holder's load and save.", func
   check_rejected(save_file("n1", 1, { 1 }))
   check_rejected(load_file("n1", 1))
   check_accepted(save_file("n2", 2, { 2 }))
+end)
+
+rule("A former holder is rejected after a day, and after many later leases.", function()
+  hint [[A holder can be paused for any length of time. Does the storage server ever forget its
+    highest token?]]
+  start { nodes = NODES, name = "store" }
+  check_accepted(load_file("n1", 1))
+  check_accepted(load_file("n2", 2))
+  Outage.pass_day()
+  check_rejected(save_file("n1", 1, { 1 }))
+
+  hint [[A former holder's first request may arrive after any number of later leases. Do you compare
+    its token with the highest one, whether or not you have seen it before?]]
+  local latest = 3 + Outage.ROUNDS
+  for token = 4, latest do check_accepted(load_file("n2", token)) end
+  for _, token in ipairs { 1, 3, latest - 1 } do
+    check_rejected(load_file("n1", token))
+    check_rejected(save_file("n1", token, { 1 }))
+  end
+  check_file {}
+end)
+
+rule("Tokens keep increasing after a day without requests, and over many leases.", function()
+  hint "Does the lock server grant and release every lease in the same way?"
+  start { nodes = NODES }
+  local token = acquire("n1")
+  sleep(LEASE_SECONDS_MAX + slack(0.2))
+  Outage.pass_day()
+
+  for _ = 1, Outage.ROUNDS do
+    token = check_higher(acquire("n2"), token,
+      "The storage server never forgets a token. Can your counter start again, or wrap around?")
+    release("n2", token)
+  end
 end)
 
 -- Serves a worker's acquire and load, and returns its save.
@@ -143,8 +191,8 @@ end
 
 -- Limit: A worker starts over within 3 s of a save that is rejected or lost.
 rule("After a failed save, a worker starts over with a new lease.", function()
-  hint [[Its copy of the file may be outdated. Does the worker acquire the lock again, load the file
-    again, and reply only after a successful save?]]
+  hint [[After a save that is rejected or lost, does the worker acquire the lock again, and then
+    load and save with the new token?]]
   start { nodes = NODES, name = "n1" }
 
   for index, is_rejected in ipairs { true, false } do
@@ -153,13 +201,56 @@ rule("After a failed save, a worker starts over with a new lease.", function()
     if is_rejected then reply(save, STALE) else note("the save is lost") end
 
     save = serve_attempt(10 * index + 2, { 1, 2 })
-    check_elements(save.body, { 1, 2, 7 })
-    check(not receive(pending, 0), "The worker replied before any save had succeeded.")
+    check_elements(save.body, { 1, 2, 7 },
+      "An earlier copy may be outdated. Does the worker save the file of its latest load?")
+    check_with_hint("Does the worker reply only when a save succeeds, or when it gives up?",
+      not receive(pending, 0), "The worker replied before any save had succeeded.")
 
     reply(save, { type = "save_ok" })
-    local response = check(receive(pending), "The client got no response.")
-    check(response.body.type == "add_ok", "The client got %s.", response.body)
+    check_with_hint("Does the worker reply with add_ok once a save has succeeded?",
+      matches(receive(pending), { body = { type = "add_ok" } }), "The client got no add_ok.")
   end
+end)
+
+rule("Concurrent additions at one worker keep their tokens apart.", function()
+  hint [[A token covers only the copy that was loaded with it. Can one addition save its copy with
+    the token of another?]]
+  start { nodes = NODES, name = "n1" }
+  local function grant(element, token)
+    request("c1", { type = "add", element = element })
+    local message = receive({ dest = "locks", body = { type = "acquire" } }, POLL_SECONDS)
+    if not message then return nil end
+    reply(message, { type = "acquire_ok", token = token })
+    return receive({ dest = "store", body = { type = "load", token = token } }, POLL_SECONDS)
+  end
+
+  local older = grant(7, 1)
+  note("that lease ends, and n2 adds 5 with token 2")
+
+  -- A worker that performs one addition at a time cannot confuse two.
+  if not older or not grant(8, 3) then return end
+  reply(older, { type = "load_ok", elements = list {} })
+  local save = receive({ dest = "store", body = { type = "save", token = 3 } }, POLL_SECONDS)
+  check(not save, "The worker sent a save with token 3, although only its load with token 1 ended.")
+end)
+
+rule("A worker whose saves get no response reports no outcome.", function()
+  hint [[Each of those saves may have arrived, or not. A worker that gives up must reply with
+    error 0, which leaves the outcome open.]]
+  start { nodes = NODES, name = "n1" }
+  local token = 0
+  on({ dest = "locks", body = { type = "acquire" } }, function(message)
+    token = token + 1
+    reply(message, { type = "acquire_ok", token = token })
+  end)
+  on({ dest = "store", body = { type = "load" } }, function(message)
+    reply(message, { type = "load_ok", elements = list {} })
+  end)
+
+  note("every save is lost")
+  local response = receive(request("c1", { type = "add", element = 7 }), fast_forward() and 60 or 6)
+  check(not response or UNKNOWN_OUTCOMES[response.body.code],
+    "No save got a response, but the client got %s.", response and response.body)
 end)
 
 -- A restarted lock server may wait until any earlier lease has expired.
@@ -169,23 +260,24 @@ local function acquire_after_restart()
     if response.type == "acquire_ok" then return response.token end
     sleep(POLL_SECONDS)
   end
-  return acquire("n2")
+  return acquire("n2", "Does a lease from before the restart still end, on the new clock?")
 end
 
 rule("Tokens keep increasing after the lock server restarts.", function()
-  hint [[Is each token on disk before you send it, and read back at startup? A clock is no
-    substitute: the node's clock restarts at 0, and the time of day can step back.]]
+  hint "Does the lock server still respond after a restart?"
   start { nodes = NODES }
   sleep(5)
   release("n1", acquire("n1"))
   local token = acquire("n1")
 
   restart()
-  token = check_higher(acquire_after_restart(), token)
+  token = check_higher(acquire_after_restart(), token,
+    "Is each token on disk before you send it, and read back at startup?")
 
   restart()
   step_clock(-60)
-  check_higher(acquire_after_restart(), token)
+  check_higher(acquire_after_restart(), token, [[Is each token on disk, even after an earlier
+    restart? The time of day is no substitute, because it can step back.]])
 end, 3)
 
 rule("The storage server still rejects a former holder after a restart.", function()
@@ -201,5 +293,5 @@ rule("The storage server still rejects a former holder after a restart.", functi
 
   restart()
   check_rejected(save_file("n2", 5, { 3 }))
-  check_elements(call("n1", { type = "peek" }), { 2 })
+  check_file { 2 }
 end, 3)

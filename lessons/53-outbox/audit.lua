@@ -24,6 +24,15 @@ function Audit.counts(databases, order)
   return counts
 end
 
+-- Returns the number of rows in the audited tables of one database.
+function Audit.size(tables)
+  local size = 0
+  for _, name in ipairs(TABLES) do
+    size = size + #(type(tables) == "table" and tables[name] or {})
+  end
+  return size
+end
+
 -- Describes a service's own tables.
 function Audit.describe(databases, service)
   local parts = {}
@@ -43,7 +52,7 @@ function Audit.progress(order, counts)
       "A transaction may never commit. Do you publish a command before its commit?"
   elseif counts.completed + counts.cancelled == 0 then
     return ("Order %s was placed, but neither completed nor cancelled."):format(order),
-      "Is each command stored in the same transaction as its step, and kept until the queue "
+      "Is each command stored in the same transaction as its step, and published until the queue "
         .. "confirms it? Do you acknowledge a command only after the commit?"
   end
 end
@@ -95,6 +104,11 @@ function Audit.find(databases, requirement)
       if problem then return problem, advice end
     end
   end
+end
+
+-- Returns a requirement whose problems get another hint, for a rule that knows their cause.
+function Audit.with_hint(requirement, advice)
+  return function(order, counts) return requirement(order, counts), advice end
 end
 
 function Audit.check(databases, requirement)

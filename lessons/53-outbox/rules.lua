@@ -2,8 +2,12 @@
 
 local Audit = include("53", "audit.lua")
 local Services = include("53", "services.lua")
+local Outage = include("47", "outage.lua")
 
 local OUTAGE_SECONDS = 15
+-- Limit: An inbox must keep an id after 10,000 later ones. To save time, squall adds those to the
+--   database itself.
+local LATER_COMMANDS = 10000
 -- Limit: For the third star, an order must be cancelled within 8 s while payments is unreachable.
 local DEADLINE_SECONDS = 8
 local DELIVERY = { body = { type = "deliver" } }
@@ -32,6 +36,34 @@ rule("A command stays in the outbox until the queue has confirmed that command."
   services:finish(Audit.progress)
 end, 1)
 
+rule("An order finishes after an outage of a day, whichever step it has reached.", function()
+  hint "Does the relay publish each command until the queue confirms it?"
+  local services = Services.start()
+  local stuck = {
+    { src = "shop", body = { command = { order = 2 } } },
+    { src = "payments", body = { command = { order = 4 } } },
+    { src = "warehouse", body = { command = { order = 5 } } },
+    { src = "warehouse", body = { command = { order = 6 } } },
+    { src = "payments", body = { command = { order = 7, to = "shop" } } },
+  }
+  note("the network loses one command of each order, again and again")
+  services.filter = function(message)
+    for _, pattern in ipairs(stuck) do
+      if matches(message, pattern) then return false end
+    end
+    return true
+  end
+  for _, pattern in ipairs(stuck) do services:place(pattern.body.command.order) end
+  services:run(3)
+  Outage.pass_day_in(services)
+
+  note("the network heals")
+  services.filter = nil
+  services:finish(Audit.with_hint(Audit.progress, [[An outage can last for any length of time. Does
+    your relay limit its attempts, let a command expire, or wait longer and longer?]]))
+  services:finish(Audit.fulfillment)
+end)
+
 rule("A command takes effect once, however often it is delivered.", function()
   hint "Do you check and record a command's id in the same transaction as its step?"
   local services = Services.start()
@@ -54,6 +86,43 @@ rule("A command takes effect once, however often it is delivered.", function()
     if matches(services.delivered[i], DELIVERY) then services:deliver(services.delivered[i]) end
   end
   services:finish(Audit.fulfillment)
+end)
+
+rule("A command takes effect once, however late a copy arrives.", function()
+  hint "Do you check and record a command's id in the same transaction as its step?"
+  local services = Services.start()
+  services:place(0)
+  services:place(1)
+  services:finish(Audit.fulfillment)
+
+  local copies, latest = {}, {}
+  for _, message in ipairs(services.delivered) do
+    if matches(message, DELIVERY) then
+      table.insert(copies, message)
+      latest[message.dest] = message.body.command
+    end
+  end
+
+  note(("a day passes, and two services consume %s other commands"):format(LATER_COMMANDS))
+  highlight()
+  Outage.pause_cluster(services, Outage.SECONDS)
+  services:imitate_commands(latest.payments, LATER_COMMANDS)
+  services:imitate_commands(latest.warehouse, LATER_COMMANDS)
+
+  -- A service may remove old ids only when it consumes a command.
+  services:place(2)
+  services:place(3)
+  services:run(2)
+
+  note("a copy of each command of the first day arrives")
+  for _, message in ipairs(copies) do services:deliver(message) end
+  services:finish(function(order, counts)
+    if math.max(counts.charges, counts.shipments, counts.refunds) <= 1 then
+      return Audit.fulfillment(order, counts)
+    end
+    return Audit.agreement(order, counts), [[A copy can arrive after any time, and after any number
+      of other commands. Does your inbox ever forget an id?]]
+  end)
 end)
 
 rule("An overdue order is cancelled, and a late charge is refunded.", function()

@@ -10,6 +10,8 @@ local STEP_SECONDS = 0.25
 local FINISH_SECONDS = 20
 -- The queue delivers an unacknowledged command again within this time.
 local QUIET_SECONDS = 1.5
+-- No rule places an order with a number this high.
+local IMITATED_ORDER_MIN = 1000
 
 local Services = setmetatable({}, Cluster)
 Services.__index = Services
@@ -92,8 +94,10 @@ function Services:place(order)
 
   local response = self.responses[id]
   if response then
-    check(response.type == "add_ok", "The shop responded to order %s with %s.", order, response)
-    check(Audit.counts(self.databases, order).placed > 0,
+    check_with_hint("Does consume acknowledge the command after its transaction?",
+      response.type == "add_ok", "The shop responded to order %s with %s.", order, response)
+    check_with_hint("Do you acknowledge a command only after its step has run and committed?",
+      Audit.counts(self.databases, order).placed > 0,
       "The shop acknowledged order %s, but has not committed it.", order)
   end
 end
@@ -105,6 +109,35 @@ function Services:place_with_loss(orders, description, pattern, seconds)
   for _, order in ipairs(orders) do self:place(order) end
   self:run(seconds)
   self.filter = nil
+end
+
+-- Returns a copy of a value in which one string is replaced by another.
+local function replace(value, old, new)
+  if type(value) ~= "table" then return value == old and new or value end
+  local copy = is_list(value) and list {} or {}
+  for key, part in pairs(value) do copy[key] = replace(part, old, new) end
+  return copy
+end
+
+-- Makes it look as if a service had consumed `count` further commands like this one, which would
+-- take minutes to deliver. Wherever a table has a row or a key with the command's id, this adds
+-- such entries for other ids. Tables without that id stay as they are.
+function Services:imitate_commands(command, count)
+  for _, rows in pairs(self.databases[command.to]) do
+    local model
+    for _, row in ipairs(type(rows) == "table" and rows or {}) do
+      if not equal(replace(row, command.id, ""), row) then model = row end
+    end
+
+    for index = 1, count do
+      local id = ("%s-%s"):format(command.action, IMITATED_ORDER_MIN + index)
+      if model then
+        table.insert(rows, replace(model, command.id, id))
+      elseif type(rows) == "table" then
+        rows[id] = rows[command.id]
+      end
+    end
+  end
 end
 
 -- Runs until the nodes stop sending commands, and checks the databases.

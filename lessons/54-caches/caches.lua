@@ -5,6 +5,12 @@ local apply = include("53", "database.lua")
 
 local RESPONSE_SECONDS = 5
 local STEP_SECONDS = 0.05
+local UNFINISHED_HINTS = {
+  read = [[Does every read get a value: after a hit, after a miss, and after it has waited for a
+    load, even an invalidated one?]],
+  write = [[Does a write reply once every peer has confirmed? For the third star, it must also
+    succeed if one has not.]],
+}
 
 local Caches = setmetatable({}, Cluster)
 Caches.__index = Caches
@@ -70,12 +76,18 @@ end
 
 -- Like `try_finish`, but the request must succeed. Returns the value of a read.
 function Caches:finish(pending)
-  check(self:try_finish(pending), "The %s at %s did not succeed.", pending.type, pending.name)
+  check_with_hint(UNFINISHED_HINTS[pending.type], self:try_finish(pending),
+    "The %s at %s did not succeed.", pending.type, pending.name)
   return self.responses[pending.id].value
 end
 
+-- Like `call`, with a hint that fits a request without a result. Returns the value of a read.
+function Caches:perform(name, body)
+  return self:finish { name = name, type = body.type, messages = {}, id = self:request(name, body) }
+end
+
 function Caches:expect(name, key, expected)
-  local value = self:call(name, { type = "read", key = key }).value
+  local value = self:perform(name, { type = "read", key = key })
   check(equal(value, expected), "%s returned %s for key %s, but the database has %s.",
     name, show(value), key, show(expected))
 end

@@ -2,9 +2,11 @@
 -- it is cut off from all nodes and services.
 
 local Cluster = include("2", "cluster.lua")
+local Outage = include("47", "outage.lua")
 
 local MESSAGES_PER_SECOND_MAX = 30
 local SPREAD_SECONDS = 6
+local RESPONSE_SECONDS = 5
 local LATENCY_SECONDS = 0.4
 -- With this many nodes, passing a decision around a ring takes longer than SPREAD_SECONDS.
 local LARGE_CLUSTER = 34
@@ -50,7 +52,14 @@ local function decide(cluster, name, key)
     if message.src == name then return cluster.group(message) end
     return { type = "error", code = 11, text = "only a proposing node may use the group" }
   end
-  cluster:call(name, { type = "propose", key = key, value = value_of(key) })
+  local id = cluster:request(name, { type = "propose", key = key, value = value_of(key) })
+  cluster:settle()
+  if not cluster.responses[id] then
+    cluster:run_until(RESPONSE_SECONDS, function() return cluster.responses[id] end)
+  end
+  check_with_hint("If a node does not know a key's decision, does it ask the group and reply?",
+    matches(cluster.responses[id], { value = value_of(key) }),
+    "The first proposal for key %s did not succeed at %s.", key, name)
   cluster.serve = nil
 end
 
@@ -109,7 +118,8 @@ rule("A decision reaches every node within 6 s, even on a slow network.", functi
     local arriving = in_flight
     in_flight = {}
     for _, message in ipairs(arriving) do cluster:deliver(message) end
-    check(count <= LARGE_CLUSTER * SPREAD_SECONDS * MESSAGES_PER_SECOND_MAX,
+    check_with_hint("Does each node contact only a few peers per round, whatever it receives?",
+      count <= LARGE_CLUSTER * SPREAD_SECONDS * MESSAGES_PER_SECOND_MAX,
       "The nodes sent %s messages for one decision, which is over 30 per node and second.", count)
   end
   check_known(cluster, cluster.names, 0)
@@ -149,9 +159,29 @@ rule("Nodes catch up on the decisions that they have missed.", function()
   check_known(cluster, { "n2" }, 0)
 end)
 
+rule("Nodes catch up after a partition of a day, and on many decisions.", function()
+  hint [[A partition can last for any length of time. Does your node ever give up on a peer, or wait
+    longer and longer? Does it stop sharing a decision that is old, or that many others followed?]]
+  local cluster = start_cluster(2)
+  note("a partition separates n1 and n2")
+  cluster.filter = function() return false end
+  decide(cluster, "n1", 0)
+  decide(cluster, "n2", 1)
+  Outage.pass_day_in(cluster)
+  local last = 1 + Outage.ROUNDS
+  for key = 2, last do decide(cluster, "n1", key) end
+
+  note("the partition heals")
+  highlight()
+  cluster.filter = nil
+  cluster:run(SPREAD_SECONDS, 0.2)
+  for _, key in ipairs { 0, 1, 2, math.floor(last / 2), last } do
+    check_known(cluster, cluster.names, key)
+  end
+end)
+
 rule("Nodes that know the same decisions send only small messages.", function()
-  hint [[Send a digest first, and the decisions only if the digests differ. Is the digest the same
-    for nodes that have learned their decisions in different orders?]]
+  hint "If two nodes know different decisions, do their digests differ, and do they exchange them?"
   local cluster = start_cluster(3)
   local decisions = 300
   cluster:partition(1, function()
@@ -161,6 +191,8 @@ rule("Nodes that know the same decisions send only small messages.", function()
   check_known(cluster, cluster.names, decisions)
   cluster:run(SPREAD_SECONDS, 0.2)
 
+  hint [[Do you send a digest first, and the decisions only if the digests differ? Is the digest the
+    same for nodes that have learned their decisions in different orders?]]
   cluster.delivered = {}
   cluster:run(SPREAD_SECONDS, 0.2)
   local bytes = 0
