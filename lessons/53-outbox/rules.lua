@@ -40,10 +40,10 @@ rule("An order finishes after an outage of a day, whichever step it has reached.
   hint "Does the relay publish each command until the queue confirms it?"
   local services = Services.start()
   local stuck = {
+    { src = "warehouse", body = { command = { order = 6 } } },
     { src = "shop", body = { command = { order = 2 } } },
     { src = "payments", body = { command = { order = 4 } } },
     { src = "warehouse", body = { command = { order = 5 } } },
-    { src = "warehouse", body = { command = { order = 6 } } },
     { src = "payments", body = { command = { order = 7, to = "shop" } } },
   }
   note("the network loses one command of each order, again and again")
