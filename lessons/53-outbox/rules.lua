@@ -36,34 +36,6 @@ rule("A command stays in the outbox until the queue has confirmed that command."
   services:finish(Audit.progress)
 end, 1)
 
-rule("An order finishes after an outage of a day, whichever step it has reached.", function()
-  hint "Does the relay publish each command until the queue confirms it?"
-  local services = Services.start()
-  local stuck = {
-    { src = "warehouse", body = { command = { order = 6 } } },
-    { src = "shop", body = { command = { order = 2 } } },
-    { src = "payments", body = { command = { order = 4 } } },
-    { src = "warehouse", body = { command = { order = 5 } } },
-    { src = "payments", body = { command = { order = 7, to = "shop" } } },
-  }
-  note("the network loses one command of each order, again and again")
-  services.filter = function(message)
-    for _, pattern in ipairs(stuck) do
-      if matches(message, pattern) then return false end
-    end
-    return true
-  end
-  for _, pattern in ipairs(stuck) do services:place(pattern.body.command.order) end
-  services:run(3)
-  Outage.pass_day_in(services)
-
-  note("the network heals")
-  services.filter = nil
-  services:finish(Audit.with_hint(Audit.progress, [[An outage can last for any length of time. Does
-    your relay limit its attempts, let a command expire, or wait longer and longer?]]))
-  services:finish(Audit.fulfillment)
-end)
-
 rule("A command takes effect once, however often it is delivered.", function()
   hint "Do you check and record a command's id in the same transaction as its step?"
   local services = Services.start()
@@ -123,6 +95,39 @@ rule("A command takes effect once, however late a copy arrives.", function()
     return Audit.agreement(order, counts), [[A copy can arrive after any time, and after any number
       of other commands. Does your inbox ever forget an id?]]
   end)
+end)
+
+rule("An order finishes after an outage of a day, whichever step it has reached.", function()
+  hint "Does the relay publish each command until the queue confirms it?"
+  local services = Services.start()
+
+  -- A program that never stops sending would make the day very slow.
+  services:place(0)
+  services:finish(Audit.progress)
+
+  local stuck = {
+    { src = "warehouse", body = { command = { order = 6 } } },
+    { src = "shop", body = { command = { order = 2 } } },
+    { src = "payments", body = { command = { order = 4 } } },
+    { src = "warehouse", body = { command = { order = 5 } } },
+    { src = "payments", body = { command = { order = 7, to = "shop" } } },
+  }
+  note("the network loses one command of each order, again and again")
+  services.filter = function(message)
+    for _, pattern in ipairs(stuck) do
+      if matches(message, pattern) then return false end
+    end
+    return true
+  end
+  for _, pattern in ipairs(stuck) do services:place(pattern.body.command.order) end
+  services:run(3)
+  Outage.pass_day_in(services)
+
+  note("the network heals")
+  services.filter = nil
+  services:finish(Audit.with_hint(Audit.progress, [[An outage can last for any length of time. Does
+    your relay limit its attempts, let a command expire, or wait longer and longer?]]))
+  services:finish(Audit.fulfillment)
 end)
 
 rule("An overdue order is cancelled, and a late charge is refunded.", function()
