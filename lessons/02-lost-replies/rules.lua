@@ -2,13 +2,13 @@
 -- and deliver it to another. If that does not suffice, they run real copies of the node.
 
 local Cluster = include("2", "cluster.lua")
+local Outage = include("2", "outage.lua")
 local check_on_copies = include("2", "counter.lua")
 
 -- A wait ends early after about this much traffic, which limits the cost of frequent retries.
 local LOST_BYTES_MAX = 1000000
 
--- Discards all messages for a long time, which is affordable only in virtual time. Returns their
--- number.
+-- Discards all messages for a long time, which is affordable only in virtual time.
 local function idle(seconds)
   Cluster.require_virtual_time()
   local count, passed, size = 0, 0, 0
@@ -23,7 +23,6 @@ local function idle(seconds)
   remove()
   clear()
   note(passed .. " seconds have passed, and all messages were lost")
-  return count
 end
 
 local function deliver(messages)
@@ -116,7 +115,7 @@ rule("A duplicate gets a reply but has no effect, however late it arrives.", fun
 
   local response = { dest = "n1", body = { in_reply_to = sent[1].body.msg_id } }
   local has_replied = sent[1].body.msg_id and receive(response, 0)
-  if is_virtual then idle(660) end
+  if is_virtual then idle(Outage.SECONDS) end
   deliver { sent[#sent], sent[math.ceil(#sent / 2)], sent[1] }
   local value = sum()
   check(value == count, "Late duplicates changed the sum at n2 from %s to %s.", count, value)
@@ -135,15 +134,17 @@ end)
 rule("A node retries until it gets a reply.", function()
   hint [[A link can be down for any length of time. Does your node limit how often or how long it
     retries?]]
-  for _, name in ipairs { "n1", "n2", "n3" } do
-    start { name = name }
-    request("c1", { type = "add", delta = 1 })
-    -- A node that retries slowly needs longer to use up a thousand tries for each peer.
-    if idle(310) < 2100 then idle(900) end
-    -- Limit: The pause between two retries must stay below an hour.
-    if receive({ dest = function(dest) return dest ~= "c1" end }, 3600) then return end
-  end
-  fail("After many minutes of lost messages, no node tries to share its addition any more.")
+  local add = { type = "add", delta = Outage.MARKER }
+  start()
+  request("c1", add)
+  Outage.lose_messages()
+  -- Limit: The pause between two retries must stay below an hour.
+  if receive(Outage.has_marker, 3600) then return end
+
+  -- A node need not resend an addition, provided that its peers ask for it.
+  check_on_copies(add.delta, 0, function(cluster)
+    Outage.isolate(cluster, "n1", function() cluster:request("n1", add) end)
+  end)
 end)
 
 rule("A client's retry counts once, whichever node it reaches.", function()

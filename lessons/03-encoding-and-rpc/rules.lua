@@ -105,6 +105,10 @@ local function serve(name, options)
       for _ = 1, 100 do
         if not server.reader then sleep(0.01) end
       end
+      if not server.reader then
+        hint [[Does your stub send the next read after every chunk, even one that completes no
+          frame?]]
+      end
       local reader = check(server.reader, "The node stopped reading from %s.", name)
       local size = options.chunk or #output
       server.reader = nil
@@ -127,6 +131,10 @@ local function look_up(name, users, options)
     check(got.type == "lookup_ok", "The lookup of user %s on %s failed.", user, name)
     check(got.name == name_of(user), "The client got %s instead of %s.",
       show(got.name), show(name_of(user)))
+    if (got.email or null) ~= email then
+      hint [[Do you ask a new server for the email and pass it on, and return null for an old
+        server?]]
+    end
     check((got.email or null) == email, "The client got the email %s instead of %s.",
       got.email, email)
   end

@@ -41,12 +41,18 @@ local function broadcast(value)
   check(response.type == "broadcast_ok", "The node refused the value %s.", value)
 end
 
+local function check_once(is_repeated, value)
+  if not is_repeated then return end
+  hint "A value can arrive any number of times. Does your node store it only once?"
+  fail("A read returned the value %s twice.", show(value))
+end
+
 -- Returns the set of values that the node knows, and its size.
 local function read()
   local values, count = {}, 0
   local messages = call("c1", { type = "read" }).messages
   for _, value in ipairs(messages ~= null and messages or {}) do
-    check(not values[value], "A read returned the value %s twice.", value)
+    check_once(values[value], value)
     values[value], count = true, count + 1
   end
   return values, count
@@ -74,7 +80,7 @@ local function find_missing(cluster, values)
     local messages = cluster:call(name, { type = "read" }).messages
     local is_known = {}
     for _, value in ipairs(messages ~= null and messages or {}) do
-      check(not is_known[value], "A read returned the value %s twice.", value)
+      check_once(is_known[value], value)
       is_known[value] = true
     end
 

@@ -1,3 +1,4 @@
+local Outage = include("2", "outage.lua")
 local shared = include "6"
 local begin, broadcast, read = shared.begin, shared.broadcast, shared.read
 local deliver, idle = shared.deliver, shared.idle
@@ -10,16 +11,12 @@ exclude "A node forwards only values that are new to it."
 -- The nodes whose resending is tested.
 shared.senders = { "n1" }
 
--- A value that can be recognized in messages of any design.
-local MARKER = 54321
-
-local function has_marker(message)
-  return show(message.body):find("%f[%d]" .. MARKER .. "%f[%D]")
-end
+local MARKER, has_marker = Outage.MARKER, Outage.has_marker
 
 -- Tests a repair that needs more than one message, on real copies of the node. `values` has the
--- values that each node gets at the start of a partition of `seconds`.
-local function check_repair(values, seconds)
+-- values that each node gets at the start of a partition of `seconds`. The nodes in the optional
+-- list `isolated` then stay cut off for hours.
+local function check_repair(values, seconds, isolated)
   local cluster = shared.start_cluster()
   local all = {}
   cluster:partition(seconds, function()
@@ -30,6 +27,7 @@ local function check_repair(values, seconds)
       end
     end
   end)
+  for _, name in ipairs(isolated or {}) do Outage.isolate(cluster, name) end
 
   shared.expect_convergence(cluster, all)
   cluster:stop()
@@ -38,13 +36,17 @@ end
 rule("Nodes keep resending, however long a partition lasts.", function()
   hint [[A partition can last for any length of time. Does your node give up on a value or a peer,
     or wait longer and longer between attempts?]]
-  for _, name in ipairs(shared.senders) do
+  for index, name in ipairs(shared.senders) do
+    -- Hours are too expensive for every sender, so the others are cut off for minutes.
+    local is_long = index == #shared.senders
     begin(name)
     broadcast(MARKER)
-    idle(315)
+    if is_long then Outage.lose_messages() else idle(315) end
 
     -- A node need not resend a value, provided that an exchange with a peer still repairs it.
-    if not receive(has_marker, 30) then check_repair({ [name] = { MARKER } }, 315) end
+    if not receive(has_marker, 30) then
+      check_repair({ [name] = { MARKER } }, 315, is_long and { name, shared.nodes[2] })
+    end
   end
 end)
 

@@ -1,19 +1,10 @@
 -- The messages between nodes are the learner's design, so these rules run real copies of the node.
 
 local Cluster = include("2", "cluster.lua")
+local Outage = include("2", "outage.lua")
 
 local NODES = { "n1", "n2", "n3" }
 local EPOCH, DAY = 1767225600, 86400
-
--- Discards all messages for a long time, which is affordable only in virtual time.
-local function idle(seconds)
-  Cluster.require_virtual_time()
-  note(seconds .. " seconds pass, and all messages are lost")
-  local remove = on({}, function() end)
-  sleep(seconds)
-  remove()
-  clear()
-end
 
 -- Returns a copy of `value` with `seconds` added to every time of day, whatever its unit.
 local function shift(value, seconds)
@@ -47,6 +38,9 @@ local function view_after(seconds, lag)
   cluster:run(seconds)
 
   local view = view_of(cluster)
+  if not view.n2 and lag == 0 then
+    hint "Does your node keep sending heartbeats, and does each new one renew its sender's timeout?"
+  end
   cluster:check(view.n2 or lag > 0, "n1 does not list n2, which is running and reachable.")
   cluster:stop()
   return view
@@ -75,11 +69,11 @@ rule("Nodes keep contacting the dead, however long a partition lasts.", function
     sending to a dead peer?]]
   for _, name in ipairs { "n1", "n2" } do
     start { name = name }
-    idle(300)
+    Outage.lose_messages()
     -- Limit: A node whose peers are all dead must still contact one at least every 20 s.
     if receive({}, 20) then return end
   end
-  fail("After a partition of five minutes, n1 and n2 send nothing, so they cannot reunite.")
+  fail("After a long partition, n1 and n2 send nothing, so they cannot reunite.")
 end)
 
 rule("A node measures timeouts on its own clock.", function()
@@ -122,5 +116,6 @@ rule("A dead node stays dead, however long it is silent.", function()
       was_dead = was_dead or not view.n3
     end
   end
+  hint "Only a higher counter is a sign of life. Does an old one renew the timeout?"
   check(was_dead, "n3 has been silent for ten minutes, but n1 still lists it.")
 end)

@@ -1,18 +1,8 @@
 -- The messages between nodes are the learner's design, so these rules record what one node sends,
 -- and deliver it to another. If that does not suffice, they run real copies of the node.
 
-local Cluster = include("2", "cluster.lua")
+local Outage = include("2", "outage.lua")
 local check_on_copies = include("2", "counter.lua")
-
--- Discards all messages for a long time, which is affordable only in virtual time.
-local function idle(seconds)
-  Cluster.require_virtual_time()
-  note(seconds .. " seconds pass, and all messages are lost")
-  local remove = on({}, function() end)
-  sleep(seconds)
-  remove()
-  clear()
-end
 
 local function deliver(messages)
   for _, message in ipairs(messages) do send(message.src, message.body) end
@@ -85,14 +75,18 @@ end)
 rule("Nodes keep resending, however long a partition lasts.", function()
   hint [[A node cannot know when a partition ends. Does yours keep sending its counts, even if they
     have not changed for a long time?]]
-  for _, name in ipairs { "n1", "n2", "n3" } do
-    start { name = name }
-    add(1)
-    idle(610)
-    -- Limit: During a partition, nodes must resend at least every 30 minutes.
-    if receive({}, 1800) then return end
-  end
-  fail("After a partition of ten minutes, no node sends anything, so none can catch up.")
+  start()
+  add(Outage.MARKER)
+  Outage.lose_messages()
+  -- Limit: During a partition, nodes must resend at least every 30 minutes.
+  if receive(Outage.has_marker, 1800) then return end
+
+  -- A node need not resend its counts, provided that its peers ask for them.
+  check_on_copies(Outage.MARKER, 0, function(cluster)
+    Outage.isolate(cluster, "n1", function()
+      cluster:request("n1", { type = "add", delta = Outage.MARKER })
+    end)
+  end)
 end)
 
 rule("An addition is durable before it is acknowledged.", function()

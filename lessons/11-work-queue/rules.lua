@@ -1,5 +1,7 @@
 -- Lesson 12 includes these rules, and uses the table that this script returns.
 
+local Outage = include("2", "outage.lua")
+
 -- `grace` is the time in seconds within which a job must be available after a failed attempt.
 -- `backoffs` are the minimum waits after a job's first and second reported failure.
 local queue = { grace = 2.5, backoffs = { 0, 0 } }
@@ -237,6 +239,32 @@ rule("A job may be any value.", function()
     check(enqueue(pair[1], options) == enqueue(pair[2], options),
       "A retry enqueued job %s a second time.", pair[1])
   end
+end)
+
+rule("A job waits for a worker, and keeps its key, however long that takes.", function()
+  hint [[All workers may be down for hours. Does a waiting job, or one whose lease has expired, ever
+    leave the queue because of its age?]]
+  if not is_virtual then return end
+  begin()
+  local id = enqueue(1)
+  accept("complete", take(1, 1))
+  enqueue(2)
+  take(2, 1)
+  enqueue(3, { priority = 1 })
+
+  note("no worker asks for a job for two hours")
+  highlight()
+  sleep(Outage.SECONDS)
+  -- A queue may notice an expired lease only now, and then apply a backoff.
+  local seen = {}
+  for _ = 1, 2 do
+    local lease = check(dequeue(60, queue.grace), "After two hours, a job is no longer available.")
+    seen[lease.job] = true
+  end
+  check(seen[2] and seen[3], "After two hours, the queue did not deliver the jobs 2 and 3.")
+
+  hint "A producer's retry can arrive at any time. Does the queue ever forget a finished job's key?"
+  check(enqueue(1) == id, "A retry after two hours enqueued job 1 a second time.")
 end)
 
 rule("An expired job returns with its priority, even if the queue is full.", function()

@@ -33,6 +33,8 @@ rule("A job is not a dead letter while its last attempt is in progress.", functi
   enqueue(1, { attempts = 1 })
   local lease = take(1, 3)
   expect_dead {}
+  hint [[Are the job's state and its lease on disk before you reply to dequeue? After a restart, the
+    last attempt is still in progress, and its token is still valid.]]
   restart()
   expect_no_job(0, "it is leased")
   expect_dead {}

@@ -1,6 +1,7 @@
 -- The rules that need several nodes run real copies, so the messages may have any form.
 
 local Cluster = include("2", "cluster.lua")
+local Outage = include("2", "outage.lua")
 
 local NODES = { "n1", "n2", "n3" }
 local OUTAGE_SECONDS = is_virtual and 200 or 10
@@ -121,15 +122,17 @@ end
 
 for kind, value in pairs { write = 0, delete = null } do
   rule("A follower acknowledges a late copy, but does not let it undo a " .. kind .. ".", function()
-    hint [[Does a follower compare sequence numbers, and keep a key's number for good, even after a
-      delete? The value 0 is not a delete.]]
+    hint [[Does every node apply each write and delete before the leader acknowledges it? The value
+      0 is not a delete.]]
     local cluster = Cluster.start(NODES)
     local recordings = {}
     for index, age in ipairs(retry_ages(is_virtual and 11 or 0)) do
       recordings[index] = record_copies(cluster, index - 1, age, value)
     end
 
-    cluster:run(is_virtual and 600 or 0)
+    hint [[Does a follower compare sequence numbers, and keep a key's number for good, even after a
+      delete?]]
+    cluster:run(is_virtual and Outage.SECONDS or 0, 1)
     for _, copies in ipairs(recordings) do
       for _, copy in ipairs(copies) do check_late_copy(cluster, copy, value) end
     end
@@ -144,3 +147,27 @@ rule("Keys and values may be any integers.", function()
     expect_value(cluster, number, number, "after its write")
   end
 end)
+
+-- Limit: For the third star, the replicas must converge within 60 s of the end of a long partition.
+local CONVERGENCE_SECONDS = 60
+
+rule("The replicas converge, however long a partition lasts.", function()
+  hint [[The leader has applied a change that its followers lack. Does it keep sending that change,
+    without a limit on the number of attempts or on their time?]]
+  local cluster = Cluster.start(NODES)
+  change(cluster, 1, 5)
+  Outage.isolate(cluster, "n1", function()
+    cluster:request("n1", { type = "write", key = 1, value = 8 })
+  end)
+
+  -- The write was not acknowledged, so either value may win.
+  local values = {}
+  local has_converged = cluster:run_until(CONVERGENCE_SECONDS, function()
+    for index, name in ipairs(NODES) do
+      values[index] = cluster:try_call(name, { type = "read", key = 1 }).value or null
+    end
+    return values[1] ~= null and values[1] == values[2] and values[2] == values[3]
+  end)
+  cluster:check(has_converged, "%s s after the partition, n1, n2 and n3 have the values %s.",
+    CONVERGENCE_SECONDS, values)
+end, 3)

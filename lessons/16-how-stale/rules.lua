@@ -1,5 +1,7 @@
 -- The scripted replicas return copies that the node itself created, so a version may have any form.
 
+local Outage = include("2", "outage.lua")
+
 local SELF = { dest = "n1" }
 local OUTAGE_SECONDS = is_virtual and 200 or 10
 
@@ -233,7 +235,7 @@ rule("A tombstone outlasts older copies.", function()
   local old = write(1, 5)
   write(1, nil)
   highlight()
-  sleep(is_virtual and 600 or 60)
+  sleep(is_virtual and Outage.SECONDS or 60)
   keep(1, old)
   check(read(1, old) == null, "Long after its deletion, an old copy brought key 1 back.")
 end)

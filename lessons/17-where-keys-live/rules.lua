@@ -1,5 +1,7 @@
 -- The rules use only `place` requests, so they apply to any placement algorithm.
 
+local check_wrap_around = include("17", "ring.lua")
+
 local function place(key, servers)
   local server = call("c1", { type = "place", key = key, servers = servers }).server
   for _, name in ipairs(servers) do
@@ -46,6 +48,13 @@ rule("Every key belongs to one of the given servers, even past the last point.",
     rather than an earlier request's?]]
   start()
   for number = 1, 1500 do place("key-" .. number, { "server-" .. math.ceil(number / 100) }) end
+end)
+
+rule("A ring wraps around after its last point.", function()
+  hint [[If no point is at or after the key's hash, which point comes next clockwise? It is the one
+    with the smallest hash, whichever server that belongs to.]]
+  start()
+  check_wrap_around(place)
 end)
 
 rule("Servers may join and leave in any order, and only their own keys move.", function()

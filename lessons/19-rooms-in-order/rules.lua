@@ -1,6 +1,7 @@
 -- The rules use only client requests, so any node may be a room's sequencer.
 
 local Cluster = include("2", "cluster.lua")
+local Outage = include("2", "outage.lua")
 
 local function say(room, user, id, text)
   return { type = "say", room = room, user = user, id = id, text = text }
@@ -19,7 +20,7 @@ rule("A retry keeps its number, and is identified by its room, user and ID.", fu
   expect_number(say("lobby", "bob", "1", 7), 2, "Another user's message with the same ID")
   expect_number(say("garden", "bob", "1", 7), 1, "The first message in another room")
   expect_number(say("lobby", "ada", "2", 7), 3, "A new message with the same text")
-  sleep(is_virtual and 600 or 30)
+  sleep(is_virtual and Outage.SECONDS or 30)
   expect_number(say("lobby", "ada", "1", 7), 1, "A late retry")
   expect_number(say("lobby", "ada", "3", 8), 4, "The message after a retry")
 end)

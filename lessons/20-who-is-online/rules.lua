@@ -42,11 +42,15 @@ local function follow_user(cluster)
 
     local asked = cluster.time
     local is_listed = is_shown_on(cluster, "n1", USER)
+    hint [[Does every heartbeat reach the other nodes in time? Do you time it by your own clock, and
+      does a user's count keep increasing when they return after a long absence?]]
     for _, time in ipairs(times) do
       check(is_listed or asked - time < 2.1 or cluster.time - time > 3.9,
         "n1 does not show %s, %s s after a heartbeat.", USER, ("%.1f"):format(asked - time))
     end
 
+    hint [[Gossip repeats old counts. Does only a higher count renew a user's timeout, measured by
+      your own clock?]]
     local silence = asked - (times[#times] or asked)
     check(not is_listed or silence < 8.1,
       "n1 still shows %s after %s s without a heartbeat.", USER, ("%.1f"):format(silence))
@@ -72,8 +76,7 @@ rule("A user is shown for at least 4 s after a heartbeat, and for less than 8 s.
 end)
 
 rule("A node follows a user on another node, although their clocks differ.", function()
-  hint [[Do you record a higher count, and only a higher one, by your own clock? Does a user's count
-    keep increasing when they return after a long absence?]]
+  hint "Does each node answer alive and online by itself, without waiting for a peer?"
   local cluster = Cluster.start(NODES)
   cluster:advance_clock("n1", 20)
   follow_user(cluster)

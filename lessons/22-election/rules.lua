@@ -1,5 +1,6 @@
 -- Scripted peers for leader election. The node under test is n1.
 
+local Outage = include("2", "outage.lua")
 local dialect = include("22", "dialect.lua")
 local reply = dialect.reply
 
@@ -20,6 +21,8 @@ local ignores_copies -- of its own heartbeat
 
 -- Lesson 23 has other messages and no `leader` request, so it replaces parts of this table.
 local election = { samples = samples, names_other_leaders = true, dialect = dialect }
+
+election.isolate = Outage.lose_messages
 
 local function is_name(value)
   return type(value) == "string" and value:match("^n%d$")
@@ -225,10 +228,12 @@ local function begin(size)
 end
 
 rule("A node has one vote in each term.", function()
-  hint [[Does your node remember whom it has voted for? Only a later term frees that vote: a
-    heartbeat or a refusal does not.]]
+  hint "In a later term, a node's vote is free again. Does the first candidate get it?"
   local term = begin(3)
   check(grants("n2", term), "n1 refused its vote to the first candidate of term %s.", term)
+
+  hint [[Does your node remember whom it has voted for? Only a later term frees that vote: a
+    heartbeat or a refusal does not.]]
   check(not grants("n3", term), "n1 voted for both n2 and n3 in term %s.", term)
   check(not grants("n3", term), "n1 voted for n2, and for n3 when it asked again.")
   check(not from_scratch or grants("n2", term), "n2's vote was lost, and n1 did not repeat it.")
@@ -236,6 +241,19 @@ rule("A node has one vote in each term.", function()
   check(grants("n3", term), "n1 refused its vote to the first candidate of term %s.", term)
   heartbeat("n3", term)
   check(not grants("n2", term), "After a heartbeat, n1 voted a second time in term %s.", term)
+end)
+
+rule("Granting a vote restarts the election timeout.", function()
+  hint [[A candidate needs time to collect its votes and send a heartbeat. Does your node restart
+    its election timeout when it votes for another node?]]
+  local term = begin(3)
+  for _ = 1, 20 do
+    term = term + 10
+    -- The first rule reports a refusal.
+    if not grants("n2", term) then return end
+    sleep(0.1)
+    check(status() == term, "n1 started an election right after it had voted in term %s.", term)
+  end
 end)
 
 rule("A candidate votes for itself.", function()
@@ -351,10 +369,8 @@ rule("A node holds elections until it has a leader.", function()
     term, own, named)
   if not is_virtual then return end
   hint "Does a candidate keep starting elections, however many it has lost?"
-  note("n1 is isolated for two minutes")
   dialect.is_isolated = true
-  sleep(120)
-  clear()
+  election.isolate()
   dialect.is_isolated = false
   -- Limit: A node that stays isolated may back off, for up to 5 minutes.
   check(receive({ dest = "n2" }, 300), "n1 has no leader, but has stopped requesting votes.")

@@ -1,5 +1,6 @@
 -- Scripted peers for log replication. The node under test is n1.
 
+local Outage = include("2", "outage.lua")
 local election = include "22"
 local dialect = election.dialect
 local reply, set = dialect.reply, dialect.set
@@ -303,6 +304,13 @@ election.samples.heartbeat.body = {
   leader_commit = 0,
 }
 
+-- Lesson 22 has tested an isolation of hours, which is expensive.
+function election.isolate()
+  note("n1 is isolated for two minutes")
+  sleep(120)
+  clear()
+end
+
 function election.samples.request.complete(body)
   body.last_log_index, body.last_log_term = 9, body.term - 1
 end
@@ -392,6 +400,26 @@ rule("A follower that receives heartbeats starts no election.", function()
     check(append("n2", 1, 1, 1), "n1 left term 1, although its leader keeps sending heartbeats.")
     sleep(0.1)
   end
+end)
+
+workload_rule("A follower forwards a request to its current leader.", function()
+  hint [[Does every AppendEntries of the current term make your node a follower, and its sender the
+    leader?]]
+  begin(3)
+  local marker = "forwarded-text"
+  local function has_marker(body) return show(body):find(marker, 1, true) end
+  accept("n3", 2, 1, 1)
+  request("c1", raft.command(marker))
+
+  -- A follower may hold requests until its leader's next heartbeat.
+  for _ = 1, 10 do
+    if receive({ dest = "n3", body = has_marker }, 0.1) then return end
+    send("n3", {
+      type = "append_entries", term = 2, prev_log_index = 1, prev_log_term = 1,
+      entries = list {}, leader_commit = 1,
+    })
+  end
+  fail("n3 leads term 2, but n1 did not forward a client's message to it.")
 end)
 
 workload_rule("A follower applies the committed entries, and each message only once.", function()
@@ -672,6 +700,24 @@ rule("A leader resends entries that were lost.", function()
   end
   -- Limit: A leader must repair a follower's log within 3 s, or within 30 s after a long outage.
   expect(serve(peers, 30, has_caught_up), "n3 was unreachable for two minutes, and n1 gave up.")
+end)
+
+rule("A leader resumes after an outage of any length.", function()
+  hint [[Does the leader keep sending to every follower, without a limit on the number of attempts
+    or on their time?]]
+  if not is_virtual then return end
+  begin(3)
+  elect()
+  serve(peers, 0.15)
+  local length = #logs.n2
+  submit("b")
+  Outage.lose_messages()
+
+  -- A leader without a majority may step down instead.
+  local function has_resumed()
+    return #logs.n2 > length and #logs.n3 > length or candidate_in > term
+  end
+  expect(serve(peers, 30, has_resumed), "After a long outage, the followers did not catch up.")
 end)
 
 rule("A leader backs up until a follower's log matches its own.", function()

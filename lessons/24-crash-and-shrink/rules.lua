@@ -7,6 +7,8 @@ local begin, append, accept, grants = raft.begin, raft.append, raft.accept, raft
 local elect, serve, add, logs, peers = raft.elect, raft.serve, raft.submit, raft.logs, raft.peers
 
 raft.exclude_workload_rules()
+-- This rule is expensive, and persistence is unlikely to break it.
+exclude "A leader resumes after an outage of any length."
 raft.other_types = raft.set "error add add_ok install_snapshot installed"
 raft.is_durable = true
 
@@ -310,7 +312,12 @@ workload_rule("A follower that needs discarded entries gets the snapshot.", func
   local base = #logs.n2 -- the last entry before the additions
   for count = 7, LONG_LOG, 7 do
     for _ = 1, 6 do add(2) end
-    expect(serve({ "n2" }, 2, add(2)), "n1 did not acknowledge addition %s.", count)
+    local is_acknowledged = serve({ "n2" }, 2, add(2))
+    if not is_acknowledged then
+      hint [[A follower is unreachable, and the disk is small. Does the leader still compact its
+        log, and keep replicating to the other follower?]]
+    end
+    expect(is_acknowledged, "n1 did not acknowledge addition %s.", count)
   end
   clear()
   note("n3 was unreachable, and is back")

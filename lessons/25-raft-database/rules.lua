@@ -83,6 +83,8 @@ for _, size in ipairs { 3, 5 } do
     respond(earlier)
     check(not serve({}, 0.1, result),
       "n1 answered a read on the response to a heartbeat that preceded it.")
+    hint [[Once a majority has confirmed the read, does the leader respond with the key's current
+      value?]]
     result = expect(serve(peers, 2, result), "n1 did not answer a read although all nodes respond.")
     check(result.value == 2, "The value is 2, but n1 responded with %s.", result)
   end)

@@ -1,5 +1,7 @@
 -- n1 receives the messages that the program itself sent as n2, so replication may have any form.
 
+local Outage = include("2", "outage.lua")
+
 local NODES, X, Y = { "n1", "n2" }, 1, 2
 -- These values are long enough to be recognized inside a message.
 local A, B, C, D = 7070701, 7070702, 7070703, 7070704
@@ -123,10 +125,8 @@ rule("A write is sent again if its messages are lost.", function()
   clear()
   collect(A)
   if not is_virtual then return end
-  note("the partition lasts another five minutes")
-  sleep(300)
-  clear()
+  Outage.lose_messages()
   -- Limit: For the third star, a write must be resent within 5 s after a partition of 5 s, and
-  --   within 5 minutes after one of 5 minutes.
+  --   within 5 minutes after one of two hours.
   collect(A, 300)
 end, 3)

@@ -1,5 +1,7 @@
 -- n1 coordinates a job. The rules play every worker, including the one on n1.
 
+local Outage = include("2", "outage.lua")
+
 local NODES, SPLITS, TICK = { "n1", "n2", "n3", "n4" }, 4, 0.25
 -- All attempts in order and by id, and for each task its attempts and the first that finished.
 local attempts, by_id, tasks = {}, {}, {}
@@ -38,14 +40,24 @@ local function check_inputs(name, inputs)
       skip("A reducer's input names no known attempt. Send each input as [attempt, worker], as the "
         .. "starter's start function does.")
     end
+    if not source.is_done then hint "Is an attempt committed only when its done report arrives?" end
     check(source.is_done, "%s reads an unfinished attempt of %s.", name, source.task.name)
+    if source.is_lost then
+      hint "Do you withdraw the commit of every attempt that a reducer reports as lost?"
+    end
     check(not source.is_lost, "%s reads output of %s that was reported lost.", name,
       source.task.name)
     counts[source.task.name] = (counts[source.task.name] or 0) + 1
   end
   for split = 0, SPLITS - 1 do
     local count = counts["map " .. split]
+    if not count then
+      hint "Does the barrier hold back every reduce task while any map task is uncommitted?"
+    end
     check(count, "%s started without the output of map %s.", name, split)
+    if count > 1 then
+      hint "Two attempts of a task can both finish. Do you commit only one of them, and only once?"
+    end
     check(count == 1, "%s reads the output of map %s more than once.", name, split)
   end
 end
@@ -62,8 +74,10 @@ local function accept(order)
   local attempt = { id = body.attempt, task = task, worker = order.dest, started = now() }
   if by_id[attempt.id] then return end
   note(("n1 starts %s on %s as attempt %s"):format(name, order.dest, show(attempt.id)))
-  check(not task.done or suspects[task.done.worker],
-    "%s was started again, although it had finished and its output was intact.", name)
+  if task.done and not suspects[task.done.worker] then
+    hint "Does a committed task stay finished, unless a reducer reports that very output as lost?"
+    fail("%s was started again, although it had finished and its output was intact.", name)
+  end
   if body.type == "reduce" then
     attempt.inputs = body.inputs
     check_inputs(name, body.inputs)
@@ -81,11 +95,13 @@ local function run_job(seconds, step)
   local pending = request("c1", { type = "run", job = job, splits = SPLITS })
   local deadline = now() + seconds
   local response = receive(pending, 0.1)
+  local oldest = 1 -- all earlier attempts are over
   while not response do
     -- Limit: With scripted workers, a job must finish within 15 s, or within 20 s if a worker
     --   fails. A task that keeps failing needs a new attempt at least every 10 s.
     check(now() < deadline, "The job did not finish within %s s.", seconds)
-    for index = 1, #attempts do
+    while attempts[oldest] and attempts[oldest].is_over do oldest = oldest + 1 end
+    for index = oldest, #attempts do
       local attempt = attempts[index]
       if not attempt.is_over then
         local is_done = step(attempt, attempt.task, now() - attempt.started)
@@ -100,8 +116,10 @@ local function run_job(seconds, step)
   local counts = check(response.body.counts, "The job failed.")
   check(next(counts), "The job ended before any reduce task had finished.")
   for name in pairs(tasks) do
-    check(name:find("map") or counts[name] == 1,
-      "The result counts the output of %s %s times.", name, counts[name] or 0)
+    if not name:find("map") and counts[name] ~= 1 then
+      hint "Does the job end only when every reduce task has exactly one committed attempt?"
+      fail("The result counts the output of %s %s times.", name, show(counts[name] or 0))
+    end
   end
   return counts
 end
@@ -162,6 +180,19 @@ for _, name in ipairs { "map 1", "reduce 0" } do
     end)
   end)
 end
+
+rule("A job finishes after an outage of any length.", function()
+  hint [[Does the coordinator keep starting attempts, without a limit on their number or on the
+    job's age?]]
+  if not is_virtual then return end
+  note("for two hours, every attempt of map 1 is lost")
+  highlight()
+  local outage_end = now() + Outage.SECONDS
+  run_job(Outage.SECONDS + 20, function(attempt, task)
+    if task.name ~= "map 1" or now() > outage_end then return true end
+    abandon(attempt)
+  end)
+end)
 
 rule("Exactly one attempt of each task counts, even if reports are late or repeated.", function()
   hint [[What happens when a report arrives for a task that is already committed, or for an attempt

@@ -1,5 +1,7 @@
 -- The rules play the clients, and the other sources with the starter's `poll` and `batch`.
 
+local Outage = include("2", "outage.lua")
+
 local logs, discarded = {}, {}
 
 local function serve_poll(poll)
@@ -156,12 +158,12 @@ rule("The operator's watermark is the minimum over all sources, even silent ones
   append("n3", 300, 8, 1999)
   advance_without_n3({ 13 }, "While n3's watermark is 1999")
   if is_virtual then
-    note("n3 stays silent for ten minutes, while event time advances on n1 and n2")
+    note("n3 stays silent for two hours, while event time advances on n1 and n2")
     for _ = 1, 10 do
-      time = time + 120000
+      time = time + 750000
       event(time, 1, "accepted")
       append("n2", time, 1, time - 1000)
-      sleep(60)
+      sleep(Outage.SECONDS / 10)
     end
     expect({ 13 }, "While n3's watermark is still 1999")
   end

@@ -1,6 +1,8 @@
 -- Each node receives the messages that the program itself sent as another node, so contexts and
 -- writes may have any form.
 
+local Outage = include("2", "outage.lua")
+
 -- Limit: Without faults, a write must reach the other nodes within 5 s.
 local REPLICATION_SECONDS_MAX = 5
 local SURVEY_WRITES = 150 -- at least as many as any rule makes
@@ -197,8 +199,8 @@ rule("A value that arrives after the write that replaces it does not come back."
   become("n1")
   deliver(later, "n1")
   if is_virtual then
-    note("ten minutes pass")
-    sleep(600)
+    note("two hours pass")
+    sleep(Outage.SECONDS)
   end
   deliver(first, "n1")
   expect(1, siblings, "After 10 arrived later than 11, which replaces it")
@@ -210,9 +212,7 @@ rule("A write reaches the other nodes after a long partition.", function()
   become("n2")
   write(1, 10, read(1).context)
   collect()
-  note("a partition drops all messages for five minutes")
-  sleep(300)
-  clear()
+  Outage.lose_messages()
   -- Limit: During a partition, a node must resend at least every 10 minutes.
   check(receive({ dest = "n1" }, 600), "n1 never received the write, but n2 has stopped sending.")
 end)
@@ -237,7 +237,10 @@ rule("A write stays hidden until all its causes have arrived.", function()
 
     become("n3")
     for _, sent in ipairs(questions) do deliver(sent, "n3") end
-    check(plain_read(QUESTION) == count, "n3 does not show n2's write of %s.", count)
+    if plain_read(QUESTION) ~= count then
+      hint "Do you apply a write as soon as all its causes have arrived, or if it has none?"
+      fail("n3 does not show n2's write of %s.", count)
+    end
     write(ANSWER, 42)
     local answer = collect()
 

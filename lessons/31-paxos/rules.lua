@@ -1,5 +1,7 @@
 -- Scripted acceptors and proposers. The node under test is n1.
 
+local Outage = include("2", "outage.lua")
+
 local NAMES = { "n1", "n2", "n3", "n4", "n5" }
 local size
 
@@ -356,8 +358,8 @@ rule("An acceptor never forgets a promise or an accepted value.", function()
   highlight()
   if is_virtual then
     for key = 1001, 2030 do accept(key, 1306, 7) end
-    note("ten minutes pass")
-    sleep(600)
+    note("two hours pass")
+    sleep(Outage.SECONDS)
   end
   check(not accept(3, 10, 7), "n1 promised ballot 1303 for key 3, and later accepted ballot 10.")
   for key = 1, 2 do

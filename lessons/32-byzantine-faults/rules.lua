@@ -1,6 +1,9 @@
 -- n1 is honest, and its peers are scripted. Their votes are modeled on votes that n1 itself has
 -- sent, so a vote may have any form that names its step as the lesson does.
 
+local Cluster = include("2", "cluster.lua")
+local Outage = include("2", "outage.lua")
+
 local SEQ, VALUE, OWN_SEQ = 70701, 70702, 70703 -- recognizable in a vote
 local A, B = 7, 8
 -- For each step, a vote that n1 has sent to n3 about n2's broadcast. Then all of n1's votes.
@@ -239,8 +242,8 @@ rule("A node remembers a broadcast however long it takes.", function()
   vote("initial", 1, A, 2)
   vote("ready", 1, A, 3)
   if is_virtual then
-    note("ten minutes pass")
-    sleep(600)
+    note("two hours pass")
+    sleep(Outage.SECONDS)
   end
   vote("ready", 1, A, 4)
   check(has_delivered(1, A), "n1 no longer counts n3's ready vote.")
@@ -260,4 +263,32 @@ rule("A restarted node keeps its own votes and those that it has acknowledged.",
   check(not has_voted("echo", 1, B), "n1 echoed %s, and after a restart %s.", A, B)
   vote("ready", 1, A, 4)
   check(has_delivered(1, A), "After a restart, n1 no longer counts n3's ready vote.")
+end, 3)
+
+-- Limit: For the third star, a node must deliver within 60 s of the end of a long outage.
+local CATCH_UP_SECONDS = 60
+
+rule("A node delivers what the others have delivered, however long it was down.", function()
+  hint [[Does a node resend each vote until it is acknowledged, without a limit on the number of
+    attempts or on their time?]]
+  Cluster.require_virtual_time()
+  local cluster = Cluster.start { "n1", "n2", "n3", "n4" }
+  note("n4 is down")
+  cluster.filter = function(message) return message.src ~= "n4" and message.dest ~= "n4" end
+  cluster:call("n1", { type = "send", seq = 1, value = A })
+  cluster:run(2)
+  for number = 1, 3 do Outage.isolate(cluster, "n" .. number) end
+
+  -- A node may ask its peers for the missed votes when it starts.
+  note("n4 starts again")
+  cluster.filter = nil
+  cluster.copies.n4:stop()
+  cluster.copies.n4 = start_copy("n4", cluster.names)
+  cluster.origins.n4 = cluster.copies.n4:now() - cluster.time
+
+  local has_caught_up = cluster:run_until(CATCH_UP_SECONDS, function()
+    return equal(cluster:call("n4", { type = "delivered" }).messages, { { "n1", 1, A } })
+  end)
+  cluster:check(has_caught_up, "n4 has been up for %s s, but has not delivered n1's broadcast.",
+    CATCH_UP_SECONDS)
 end, 3)

@@ -1,5 +1,7 @@
 -- A scripted controller, n1, and two scripted groups, n1 and n3. The node under test is n2.
 
+local Outage = include("2", "outage.lua")
+
 local NODES = { "n1", "n2", "n3" }
 -- Limit: A response or a transfer that is due must be sent within 0.3 s.
 local WAIT = 0.3 -- seconds: enough for three retries
@@ -111,6 +113,9 @@ local function expect_transfer(dest, number, shard, values)
     shard, number, dest)
   check(message.dest == dest, "n2 sent shard %s to %s, not to %s.", shard, message.dest, dest)
   local function is_pairs(value) return type(value) == "table" and is_list(value) end
+  if not is_pairs(message.body.values) then
+    hint "JSON turns an object's keys into strings. Do you send the values as [key, value] pairs?"
+  end
   check(is_pairs(message.body.values), "A transfer's values must be a list of pairs.")
   local found = {}
   for _, pair in ipairs(message.body.values) do
@@ -518,11 +523,7 @@ rule("A handover survives a long partition.", function()
   write(kept, 8)
   write(leaving, 7)
   publish { "n2", "n3", "n2" }
-  note("n3's group is cut off for ten minutes")
-  local heal = on({ dest = "n3" }, function() end)
-  sleep(610)
-  heal()
-  clear()
+  Outage.lose_messages("n3")
   expect_not_served(leaving, "after its shard had moved away")
   expect_not_served(arriving, "before its shard had arrived")
   acknowledge(expect_transfer("n3", 2, 1, { [leaving] = 7 }))
@@ -531,7 +532,7 @@ rule("A handover survives a long partition.", function()
   hint "How late can a copy of a request arrive? Does n2 still recognize it then?"
   for _ = 1, 1030 do write(arriving, 0) end
   write(kept, 7, "c1", 1)
-  expect_value(kept, 8, "n2 had executed c1's request ten minutes and 1,030 clients earlier.")
+  expect_value(kept, 8, "n2 had executed c1's request hours and 1,030 clients earlier.")
 end)
 
 for_both_schemes("A transfer outlasts later configurations.", { "n2", "n2", "n1" }, function()

@@ -1,6 +1,8 @@
 -- A backup receives the messages that the program itself sent as the owner, so a copy may have any
 -- fields, and may hold any number of changes.
 
+local Outage = include("2", "outage.lua")
+
 local NODES = { "n1", "n2", "n3", "n4", "n5" }
 -- The backups of this key wrap around the end of the list.
 local KEY, OWNER, BACKUPS = 3, "n4", { "n5", "n1" }
@@ -223,8 +225,8 @@ for kind, value in pairs { write = 0, delete = null } do
     for _, copy in ipairs(copies) do deliver(copy) end
     check_replica(KEY, value)
     if is_virtual then
-      note("ten minutes pass")
-      sleep(600)
+      note("two hours pass")
+      sleep(Outage.SECONDS)
     end
     note("the first copy arrives again")
     deliver(copies[1])
@@ -245,7 +247,10 @@ local function cut_off(backup, changes, seconds)
   for _, change in ipairs(changes) do update(change[1], change[2]) end
   note(("%s is cut off for %s s"):format(backup, seconds))
   for second = 1, seconds do
-    check(not succeeds({ dest = "c1" }, 1), "A change succeeded, but %s never responded.", backup)
+    if succeeds({ dest = "c1" }, 1) then
+      hint "A timeout is not an acknowledgement. Does a change wait for every backup?"
+      fail("A change succeeded, but %s never responded.", backup)
+    end
     if not sent_at then skip_without_copy(backup) end
     check(now() - sent_at < 4,
       "%s s into the outage, the owner has sent %s no copy for more than 3 s.", second, backup)
@@ -279,7 +284,7 @@ local function check_last_changes(changes, key_count)
 end
 
 for _, outage in ipairs {
-  { title = "a long outage", seconds = 600, changes = 5, keys = 3 },
+  { title = "a long outage", seconds = Outage.SECONDS, changes = 5, keys = 3 },
   { title = "missing many changes", seconds = 1, changes = 300, keys = 280 },
 } do
   rule("A backup catches up after " .. outage.title .. ".", function()

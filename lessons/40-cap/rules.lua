@@ -1,6 +1,7 @@
 -- These rules use only client requests, so they accept any messages between the nodes.
 
 local Cluster = include("2", "cluster.lua")
+local Outage = include("2", "outage.lua")
 
 local NODES = { "n1", "n2", "n3" }
 local PARTITION_SECONDS = 70
@@ -109,10 +110,12 @@ rule("Isolated nodes answer every request, and converge after the partition.", f
     end
     cluster:call("n2", delete(deleted_key))
   end)
+  Outage.isolate(cluster, "n2")
   cluster:run(RECOVERY_SECONDS)
 
   hint [[Messages lost in a partition never arrive. Does gossip send the whole replica to every
-    peer, every time? Does each write get a higher version, and does the higher version win?]]
+    peer, every time, however old its entries are? Does each write get a higher version, and does
+    the higher version win?]]
   expected[contested_key] = value_of(cluster:call("n1", read(contested_key)))
   for key, value in ipairs(expected) do
     for _, name in ipairs(NODES) do

@@ -1,10 +1,11 @@
 -- These rules reject changes that only hide a symptom. A broken rule is reported in place of a
 -- failed run, so none may fail for the starter's bug of its own star: the learner debugs that run.
 
+local Outage = include("2", "outage.lua")
+
 local NODES = { "n1", "n2", "n3" }
 -- Limit: A node resends an unacknowledged value at least every 2 s.
 local RESEND_SECONDS = 2
-local PARTITION_SECONDS = 60
 
 local function begin()
   start { nodes = NODES, empty = true }
@@ -52,8 +53,7 @@ local function tell(values)
 end
 
 rule("A node resends a value until that peer acknowledges it, and no longer.", function()
-  hint [[An ack can arrive late or twice. It confirms the values that it lists, for the peer that
-    sent it. Does your node remove exactly those from pending?]]
+  hint "Does your node add each new value to pending for every peer, and send it on the timer?"
   begin()
   broadcast(5)
   expect_tell("n2", 5)
@@ -62,13 +62,17 @@ rule("A node resends a value until that peer acknowledges it, and no longer.", f
   expect_tell("n2", 0)
   expect_tell("n2", 9)
 
+  hint [[An ack can arrive late or twice. It confirms the values that it lists, for the peer that
+    sent it. Does your node remove exactly those from pending?]]
   acknowledge("n2", { 5 })
   acknowledge("n2", { 5 })
   expect_tell("n2", 0)
   expect_tell("n2", 9)
   check(not await("tell", "n2", 5), "The node sent 5 to n2 again after its acknowledgment.")
 
-  if fast_forward() then sleep(PARTITION_SECONDS) end
+  hint [[A peer can be unreachable for any length of time. Does a value leave pending for any reason
+    other than that peer's ack?]]
+  if fast_forward() then Outage.lose_messages() end
   clear()
   expect_tell("n3", 5)
 end)

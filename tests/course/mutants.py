@@ -28,8 +28,8 @@ from mutations import Mutation, find_mutations
 
 LESSONS = Path(__file__).resolve().parents[2] / "lessons"
 SURVIVORS = Path(__file__).resolve().parent / "survivors"
-# Each star, and whether to check only its rules. Those are the quickest test.
-STAGES = [(2, True), (1, False), (2, False), (3, True), (3, False)]
+# Each star, and whether to check its rules or its runs. The rules are the quickest test.
+STAGES = [(2, True), (1, True), (1, False), (2, False), (3, True), (3, False)]
 # The limits of each process of a check, and of the whole check. Reaching one is not a rejection.
 CPU_SECONDS_MAX = 120
 TIMEOUT_SECONDS = 900
@@ -53,8 +53,9 @@ class Mutant:
 class Course:
     """A copy of the lessons, so that an author can edit them during a measurement."""
 
-    def __init__(self, squall: Path, scratch: Path) -> None:
+    def __init__(self, squall: Path, scratch: Path, stages: list[tuple[int, bool]]) -> None:
         self.squall = squall
+        self.stages = stages
         self.scratch = scratch
         self.root = shutil.copytree(LESSONS, scratch / "lessons")
 
@@ -62,7 +63,12 @@ class Course:
         for path in self.root.glob("*/lesson.toml"):
             path.write_text(path.read_text().replace('"--runs ', '"--no-shrink --runs '))
 
-        self.env = dict(os.environ, SQUALL_LESSONS_DIR=str(self.root))
+        # The check of a star's runs would otherwise repeat its rules.
+        self.without_rules = shutil.copytree(self.root, scratch / "without-rules")
+        for path in self.without_rules.glob("*/rules.lua"):
+            path.write_text("")
+
+        self.env = dict(os.environ)
         # A project may link to files outside of the copy.
         self.env["SQUALL_PROJECTS_DIR"] = str(LESSONS / "projects")
         # Each node would otherwise compile the library again.
@@ -91,11 +97,11 @@ class Course:
         label = listed_survivors(mutant.lesson).get(mutant.mutation.name)
         doubt = ""
 
-        for star, only_rules in STAGES:
+        for star, only_rules in self.stages:
             if only_rules and not has_rules:
                 continue
             if star == 3 and label and not doubt:
-                return label, ""
+                continue
 
             result = self.check(folder, star, only_rules)
             signs = result.get("signs", [])
@@ -108,7 +114,7 @@ class Course:
                 doubt = f"star {star}: {cause}"
             elif result["verdict"] != "held":
                 return f"star {star}", f"{result['verdict']}: {cause}"
-        return ("UNDECIDED", doubt) if doubt else ("SURVIVES", "")
+        return ("UNDECIDED", doubt) if doubt else (label or "SURVIVES", "")
 
     def install(self, mutant: Mutant) -> Path:
         folder = self.start(mutant.lesson.name)
@@ -124,14 +130,15 @@ class Course:
 
     def start(self, lesson: str) -> Path:
         home = Path(tempfile.mkdtemp(dir=self.scratch))
-        self.run(home, "start", lesson, "--lang", "python").check_returncode()
+        self.run(home, self.root, "start", lesson, "--lang", "python").check_returncode()
         return next(it for it in home.iterdir() if it.is_dir() and not it.name.startswith("."))
 
     def check(self, folder: Path, star: int, only_rules: bool) -> dict[str, Any]:
         """Returns the result of a check. Its verdict is None if the check did not finish."""
         flags = ["--star", str(star), *(["--rules"] if only_rules else [])]
+        lessons = self.root if only_rules else self.without_rules
         try:
-            ran = self.run(folder, "check", "--json", *flags)
+            ran = self.run(folder, lessons, "check", "--json", *flags)
         except subprocess.TimeoutExpired:
             return {"verdict": None, "why": "timeout"}
         finally:
@@ -140,12 +147,12 @@ class Course:
         results = (it for it in map(json.loads, ran.stdout.splitlines()) if "verdict" in it)
         return next(results, {"verdict": None, "why": f"exit {ran.returncode}: {ran.stderr!r}"})
 
-    def run(self, folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
+    def run(self, folder: Path, lessons: Path, *words: str) -> subprocess.CompletedProcess[str]:
         limited = ["sh", "-c", f'ulimit -t {CPU_SECONDS_MAX} && exec "$@"', "sh"]
         return subprocess.run(
             [*limited, str(self.squall), "learn", *words],
             cwd=folder,
-            env=self.env,
+            env=dict(self.env, SQUALL_LESSONS_DIR=str(lessons)),
             capture_output=True,
             text=True,
             check=False,
@@ -207,11 +214,18 @@ def main() -> int:
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--jobs", type=int, default=1)
     parser.add_argument("--list", action="store_true", help="print the mutants without a check")
+    parser.add_argument(
+        "--third-star-first", action="store_true", help="begin with the third star's rules"
+    )
     args = parser.parse_intermixed_args()
+
+    stages = STAGES
+    if args.third_star_first:
+        stages = sorted(STAGES, key=lambda stage: stage != (3, True))
 
     counts: Counter[str] = Counter()
     with tempfile.TemporaryDirectory() as scratch, ThreadPoolExecutor(args.jobs) as pool:
-        course = Course(args.squall.resolve(), Path(scratch))
+        course = Course(args.squall.resolve(), Path(scratch), stages)
         chosen = select(course, args)
         judge = (lambda _: ("unchecked", "")) if args.list else course.judge
         for mutant, (result, cause) in zip(chosen, pool.map(judge, chosen)):

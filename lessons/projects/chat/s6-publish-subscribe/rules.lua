@@ -164,8 +164,8 @@ rule("A room keeps its messages and recognizes their retries, however old they a
     post("ada", "lobby", "m" .. original, original, ("a retry after %d other messages"):format(age))
   end
   if fast_forward() then
-    note("11 minutes pass")
-    sleep(660)
+    note("two hours pass")
+    sleep(7300)
   end
   join("ada's phone", "lobby", "ada")
   post("ada's phone", "lobby", "later", newest + 1, "a new message")

@@ -73,8 +73,8 @@ end
 -- Outlasts the usual timeouts, if long waits are cheap.
 local function stay_silent()
   if not fast_forward() then return end
-  note("the clients are silent for over ten minutes")
-  sleep(610)
+  note("the clients are silent for two hours")
+  sleep(7300)
 end
 
 local function boot()

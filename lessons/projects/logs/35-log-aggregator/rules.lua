@@ -27,8 +27,12 @@ end
 local function post(sent)
   local status, body = call("POST", "/batch", sent)
   check(status == 200, "POST /batch returned %s.", status)
-  check(matches(body.position, sent["end"]), "The log is stored up to %s, but the response has %s.",
-    sent["end"], body.position)
+  if not matches(body.position, sent["end"]) then
+    hint [[Does accept return the end of the host's last stored batch, also for a repeated batch and
+      after a restart?]]
+    fail("The log is stored up to %s, but the response has %s.",
+      show(sent["end"]), show(body.position))
+  end
   return sent["end"]
 end
 
@@ -209,6 +213,23 @@ rule("An agent retries with a random delay, whose limit doubles from 100 ms up t
     sent = check(receive { path = "/batch" }, "The agent did not retry.")
   end
   check(now() - failed < 0.45, "A success did not reset the agent's backoff.")
+end, 1)
+
+rule("An agent keeps its lines through an outage of any length.", function()
+  hint [[Does ship keep retrying the same lines, without a limit on the attempts or on their time?
+    Can the calculation of the delay overflow after a thousand failures?]]
+  start_agent(append_file("app.log", "first\nsecond\n"))
+  local sent = check(receive({ path = "/batch" }, 10), "The agent sent no batch within 10 s.")
+  if not fast_forward() then return end
+
+  note("for two hours, the collector does not respond")
+  highlight()
+  local began, first = now(), sent.body.lines[1]
+  while now() < began + 7300 do
+    sent = check(receive({ path = "/batch" }, 60),
+      "The agent fell silent after %s s without a collector.", math.floor(now() - began))
+    check(sent.body.lines[1] == first, "The agent skipped lines that were not acknowledged.")
+  end
 end, 1)
 
 rule("An agent ships whole lines, and no line can block the log.", function()

@@ -125,6 +125,7 @@ rule("A reported failure ends the attempt at once, and attempts are limited.", f
     end
     check(not dequeue(LONG_MS), "A task was offered again after its last attempt.")
   end
+  hint "Does `/dlq` list every task whose status is `failed`, and no other?"
   local listed = #expect(200, "GET", "/dlq").tasks
   check(listed == 2, "Two tasks have failed, but /dlq lists %s.", listed)
 end)

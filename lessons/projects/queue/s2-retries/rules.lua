@@ -206,11 +206,11 @@ rule("A key is remembered, whatever its text and age, and however many others fo
 
   report(200, "complete", take("A"))
   if fast_forward() then
-    note("11 minutes pass")
-    sleep(660)
+    note("two hours pass")
+    sleep(7300)
     submit_new("later")
     for _, key in ipairs(keys) do
-      check(submit("A", key) == ids[key], "The key %s was forgotten after 11 minutes.", key)
+      check(submit("A", key) == ids[key], "The key %s was forgotten after two hours.", key)
     end
   end
 
@@ -246,7 +246,9 @@ rule("A worker retries with exponential backoff and jitter.", function()
       sums[failure] = sums[failure] + fourths[round]
     end
     reply(asked, 204)
-    asked = check(receive { path = "/dequeue" }, "The worker stopped after a 204.")
+    asked = receive { path = "/dequeue" }
+    if not asked then hint "A 204 means that no task is ready. Does the worker ask again?" end
+    check(asked, "The worker stopped after a 204.")
   end
   check(sums[4] > 2 * sums[1] and sums[4] > 100 * rounds,
     "On average, the worker waited %d ms after the first failure, and %d ms after the fourth.",
@@ -260,9 +262,9 @@ rule("A worker retries with exponential backoff and jitter.", function()
   hint [[Does the limit stop growing at 5,000 ms? After the tenth failure, does the worker start a
     new dequeue?]]
   local began = now()
-  while now() < began + 400 do
+  while now() < began + 7300 do
     reply(asked, 503, { error = "Unavailable" })
-    -- Limit: A worker without a queue must keep trying at least once a minute.
+    -- Limit: A worker without a queue must keep trying at least once a minute, for hours.
     asked = check(receive({ path = "/dequeue" }, 60),
       "The worker fell silent after %d s without a queue.", now() - began)
   end

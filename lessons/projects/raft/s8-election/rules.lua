@@ -258,9 +258,11 @@ end)
 rule("A node keeps trying, however long its peer is silent.", function()
   hint "Does a candidate start a new election after every timeout, without a limit or a backoff?"
   boot(2)
-  local silence = fast_forward() and 130 or 1
-  local deadline, term, requests = now() + silence, await_election(0)
-  while now() < deadline do term, requests = await_election(term) end
+  local is_fast = fast_forward()
+  -- Each attempt is an HTTP request, so hours would be too expensive.
+  local elections, silence = is_fast and 1030 or 2, is_fast and 130 or 1
+  local term, requests = await_election(0)
+  for _ = 1, elections do term, requests = await_election(term) end
   hint [[Does the winner keep sending heartbeats to a peer that does not respond? Only a later term
     ends its leadership.]]
   grant(requests.n2)

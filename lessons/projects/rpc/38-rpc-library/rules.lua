@@ -238,8 +238,8 @@ rule("A retry gets the first result, even on another connection and much later."
     client:call("add", { delta = 1 })
     client:close()
     if age == 1 and fast_forward() then
-      note("over ten minutes pass")
-      sleep(610)
+      note("two hours pass")
+      sleep(7300)
       local other = connect_client("other")
       other:use_tokens(other:open_session(), 1, 1)
     end

@@ -1,5 +1,7 @@
 -- squall runs n1, and plays its clients and the servers n2 and n3.
 
+local check_wrap_around = include("17", "ring.lua")
+
 local EXECUTE = { path = "/internal/execute" }
 
 -- Returns whether a key can appear in a path without escaping.
@@ -86,6 +88,9 @@ rule("The ring wraps around, and a server's points do not depend on the others."
     local found = owner("k" .. number, { server })
     check(found == server, "The only server is %s, but the owner is %s.", server, found)
   end
+  -- The specification does not require a ring.
+  if not from_scratch then check_wrap_around(owner) end
+
   hint [[Do a server's points depend only on its name, and not on the number or the order of the
     servers?]]
   for number = 1, 40 do

@@ -50,7 +50,12 @@ end
 local function campaign(others, after)
   local later = { term = function(term) return term > after end }
   -- Limit: A server without a leader must campaign within 4 s, but at most every 0.4 s.
-  local first = check(receive(sent("vote", "n2", later), 4), "n1 did not campaign in a new term.")
+  local first = receive(sent("vote", "n2", later), 4)
+  if not first then
+    hint [[Does a server without a leader campaign whenever its election timer fires, however many
+      elections it has lost? Is that timer always running?]]
+    fail("n1 did not campaign in a new term.")
+  end
   local term, requests, begun = first.body.term, { first }, now()
   for index = 2, #others do
     requests[index] = check(receive(sent("vote", others[index], { term = term })),
@@ -168,7 +173,7 @@ rule("Of five servers, only a majority of granted votes elects.", function()
 
   hint [[Does a server campaign whenever its timer fires, however many elections it has lost? A
     majority is always one of all servers, not of those that respond.]]
-  for _ = 1, 35 do term = campaign(others, term) end
+  for _ = 1, 130 do term = campaign(others, term) end
   elect(others, 2, term)
 end)
 
@@ -219,8 +224,10 @@ for _, size in ipairs { 3, 5 } do
           "The leader did not send the entry of a %s to %s.", method, server)
       end
       local version = messages[1].body.entry.version
-      check(version[1] == term and version[2] > sequence,
-        "The version %s is not the newest of term %s.", version, term)
+      if not (version[1] == term and version[2] > sequence) then
+        hint "Does every write get the leader's current term, and a higher sequence number?"
+        fail("The version %s is not the newest of term %s.", show(version), term)
+      end
       sequence = version[2]
       for index = 1, refusals do reply(messages[#others + 1 - index], 200, { ok = false }) end
       for index = 1, acks do
