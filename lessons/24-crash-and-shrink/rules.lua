@@ -213,19 +213,24 @@ end
 
 workload_rule("A snapshot's term and sender count like those of an AppendEntries.", function()
   hint "Does a snapshot from a later term make your node enter that term, before any comparison?"
+  -- Returns the node to which n1 forwards an addition. A follower may refuse it instead.
+  local function forward(delta)
+    add(delta)
+    local forwarded = receive({ body = { type = "add", delta = delta } }, 0.1)
+    return forwarded and forwarded.dest
+  end
+
   begin(3)
+  local is_forwarding = forward(6)
   install_new("n2", 1, 60, 1, 500)
   check(install("n3", 5, 70, 5, 600), "n1 did not confirm a snapshot from a new leader.")
   check(not append("n2", 4, 70, 5), "After a snapshot from term 5, n1 followed a leader of term 4.")
 
-  -- A follower may refuse the request instead of forwarding it.
   hint "Which node is the leader after a snapshot has arrived?"
-  local recipients = {}
-  on({ body = { type = "add" } }, function(message) recipients[message.dest] = true end)
-  add(7)
-  sleep(0.1)
-  check(recipients.n3 or not next(recipients),
-    "n3 has sent a snapshot as the leader, but n1 forwarded an addition to %s.", (next(recipients)))
+  local recipient = forward(7)
+  check(recipient == "n3" or not (recipient or is_forwarding),
+    "n3 has sent a snapshot as the leader, but n1 forwarded an addition to %s.",
+    recipient or "no node")
 
   hint "Does a snapshot from the leader restart the election timeout?"
   for index = 71, 95 do
@@ -271,6 +276,11 @@ workload_rule("A late snapshot or AppendEntries does not change the sum.", funct
   check_sum(507, "After a duplicate of its snapshot")
   local _, response = append("n2", 1, 58, 1, entries(1, 3, 4, 7, 20), 61)
   check(response, "n1 did not respond to entries that its snapshot partly covers.")
+
+  -- This request begins much further back than n1's log is long.
+  local older = entries(1, 25, 25, 25, 25, 25, 25, 25, 25, 25, 25, 3, 4, 7, 20)
+  _, response = append("n2", 1, 48, 1, older, 61)
+  check(response, "n1 did not respond to entries that begin long before its snapshot's last one.")
   check(append("n2", 1, 62, 1, nil, 62), "A late message removed entry 62.")
   check_sum(527, "After entries that its snapshot partly covers")
 end, 3)
@@ -287,6 +297,11 @@ workload_rule("A snapshot keeps later entries only if the log has its last entry
   check(not append("n3", 2, 6, 1), "n1 kept entry 6, although a snapshot replaced entry 5.")
   accept("n3", 10, 5, 2, entries(10, 7), 6)
   check_sum(907, "After a snapshot that conflicts with its log")
+
+  accept("n3", 10, 6, 10, entries(10, 1), 6)
+  accept("n2", 20, 7, 10, entries(20, 2), 6)
+  install_new("n2", 20, 7, 10, 908)
+  check(append("n2", 20, 8, 20), "A snapshot of entry 7 removed entry 8, which has a later term.")
 end, 3)
 
 workload_rule("A node's own snapshots match their index.", function()
@@ -339,6 +354,23 @@ workload_rule("A follower that needs discarded entries gets the snapshot.", func
   local kind = dialect.snapshot_response()
   dialect.reply(message, { type = kind, term = term, success = true, index = index })
   expect(serve({ "n3" }, 3, add(2)), "n1 did not continue with the entries after the snapshot.")
+end, 3)
+
+workload_rule("A snapshot has the term of its own last entry.", function()
+  hint [[The log may continue with entries of later terms. Is last_term the term of the entry at
+    last_index?]]
+  begin(3)
+  install_new("n2", 2, 60, 2, 500)
+  elect()
+  add(7)
+
+  -- Both followers need the snapshot, so no later entry can be committed before it is sent.
+  local message = expect(serve(peers, 3, function()
+    return receive({ body = { type = "install_snapshot" } }, 0)
+  end), "n1 has discarded the entries that its followers lack, but sent no snapshot.")
+  check(matches(message.body, { last_index = 60, last_term = 2, total = 500 }),
+    "n1 has applied the entries up to 60, which is from term 2 and makes the sum 500. It sent %s.",
+    message.body)
 end, 3)
 
 raft.entries, raft.forwarded_copies, raft.MARK = entries, forwarded_copies, MARK

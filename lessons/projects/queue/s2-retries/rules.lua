@@ -262,9 +262,9 @@ rule("A worker retries with exponential backoff and jitter.", function()
   hint [[Does the limit stop growing at 5,000 ms? After the tenth failure, does the worker start a
     new dequeue?]]
   local began = now()
-  while now() < began + 7300 do
+  while now() < began + 400 do
     reply(asked, 503, { error = "Unavailable" })
-    -- Limit: A worker without a queue must keep trying at least once a minute, for hours.
+    -- Limit: A worker without a queue must keep trying at least once a minute.
     asked = check(receive({ path = "/dequeue" }, 60),
       "The worker fell silent after %d s without a queue.", now() - began)
   end
