@@ -749,6 +749,21 @@ rule("A leader backs up until a follower's log matches its own.", function()
   end
 end)
 
+rule("A leader backs up to the start of its log if it has to.", function()
+  hint [[A follower may lack every entry. Can its rejections move the next index back to 1, so that
+    the previous entry is entry 0?]]
+  begin(3)
+  note("n1 starts again with an empty log, to show how such a follower rejects entries")
+  start { nodes = { unpack(NAMES, 1, 3) }, empty = true }
+  local rejections = {}
+  for prev = 1, 2 do rejections[prev] = select(2, append("n2", 1, prev, 1)) end
+
+  begin(3)
+  logs.n3, own_rejections.n3 = {}, rejections
+  elect()
+  expect(serve(peers, 3, function() return #logs.n3 > 0 end), "After 3 s, n3's log is still empty.")
+end)
+
 -- A response with `in_reply_to` confirms all entries of its request. So n2, which lacks n1's
 -- entries of term 1, responds only to the requests that have none of the current term.
 local function confirm_old_batches()

@@ -9,6 +9,8 @@ local elect, serve, add, logs, peers = raft.elect, raft.serve, raft.submit, raft
 raft.exclude_workload_rules()
 -- This rule is expensive, and persistence is unlikely to break it.
 exclude "A leader resumes after an outage of any length."
+-- The leader may already have replaced its first entry with a snapshot.
+exclude "A leader backs up to the start of its log if it has to."
 raft.other_types = raft.set "error add add_ok install_snapshot installed"
 raft.is_durable = true
 
