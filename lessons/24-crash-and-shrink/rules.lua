@@ -375,5 +375,16 @@ workload_rule("A snapshot has the term of its own last entry.", function()
     message.body)
 end, 3)
 
+workload_rule("A snapshot does not make a new leader's handlers fail.", function()
+  hint [[Until the followers respond, the index that a majority has may precede the snapshot. Do you
+    compare it with the commit index before you look up its entry?]]
+  begin(3)
+  install_new("n2", 2, 60, 2, 500)
+  elect()
+  add(7)
+  check(not receive({ dest = "c1", body = { type = "error", code = 13 } }, 0.1),
+    "n1 leads with a snapshot of entry 60, and an addition failed with an internal error.")
+end, 3)
+
 raft.entries, raft.forwarded_copies, raft.MARK = entries, forwarded_copies, MARK
 return raft
