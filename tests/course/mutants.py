@@ -20,6 +20,7 @@ from collections import Counter
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -53,9 +54,8 @@ class Mutant:
 class Course:
     """A copy of the lessons, so that an author can edit them during a measurement."""
 
-    def __init__(self, squall: Path, scratch: Path, stages: list[tuple[int, bool]]) -> None:
+    def __init__(self, squall: Path, scratch: Path) -> None:
         self.squall = squall
-        self.stages = stages
         self.scratch = scratch
         self.root = shutil.copytree(LESSONS, scratch / "lessons")
 
@@ -68,7 +68,7 @@ class Course:
         for path in self.without_rules.glob("*/rules.lua"):
             path.write_text("")
 
-        self.env = dict(os.environ)
+        self.env = dict(os.environ, SQUALL_LESSONS_DIR=str(self.root))
         # A project may link to files outside of the copy.
         self.env["SQUALL_PROJECTS_DIR"] = str(LESSONS / "projects")
         # Each node would otherwise compile the library again.
@@ -90,20 +90,21 @@ class Course:
             lines = {n + 1 for tag, _, _, a, b in edits if tag != "equal" for n in range(a, b)}
             yield from (Mutant(lesson, file, it) for it in find_mutations(solution, lines))
 
-    def judge(self, mutant: Mutant) -> tuple[str, str]:
+    def judge(self, mutant: Mutant, stages: list[tuple[int, bool]]) -> tuple[str, str]:
         """Returns the result and its cause. A result in capitals is a failure."""
         folder = self.install(mutant)
         has_rules = (full_lesson(mutant.lesson) / "rules.lua").exists()
         label = listed_survivors(mutant.lesson).get(mutant.mutation.name)
         doubt = ""
 
-        for star, only_rules in self.stages:
+        for star, only_rules in stages:
             if only_rules and not has_rules:
                 continue
             if star == 3 and label and not doubt:
                 continue
 
-            result = self.check(folder, star, only_rules)
+            lessons = self.root if only_rules else self.without_rules
+            result = self.check(folder, star, only_rules, lessons)
             signs = result.get("signs", [])
             cause = result.get("rule") or ", ".join(dict.fromkeys(signs)) or result.get("why")
             if result["verdict"] is None:
@@ -130,15 +131,16 @@ class Course:
 
     def start(self, lesson: str) -> Path:
         home = Path(tempfile.mkdtemp(dir=self.scratch))
-        self.run(home, self.root, "start", lesson, "--lang", "python").check_returncode()
+        self.run(home, "start", lesson, "--lang", "python").check_returncode()
         return next(it for it in home.iterdir() if it.is_dir() and not it.name.startswith("."))
 
-    def check(self, folder: Path, star: int, only_rules: bool) -> dict[str, Any]:
+    def check(
+        self, folder: Path, star: int, only_rules: bool, lessons: Path | None = None
+    ) -> dict[str, Any]:
         """Returns the result of a check. Its verdict is None if the check did not finish."""
         flags = ["--star", str(star), *(["--rules"] if only_rules else [])]
-        lessons = self.root if only_rules else self.without_rules
         try:
-            ran = self.run(folder, lessons, "check", "--json", *flags)
+            ran = self.run(folder, "check", "--json", *flags, lessons=lessons)
         except subprocess.TimeoutExpired:
             return {"verdict": None, "why": "timeout"}
         finally:
@@ -147,12 +149,14 @@ class Course:
         results = (it for it in map(json.loads, ran.stdout.splitlines()) if "verdict" in it)
         return next(results, {"verdict": None, "why": f"exit {ran.returncode}: {ran.stderr!r}"})
 
-    def run(self, folder: Path, lessons: Path, *words: str) -> subprocess.CompletedProcess[str]:
+    def run(
+        self, folder: Path, *words: str, lessons: Path | None = None
+    ) -> subprocess.CompletedProcess[str]:
         limited = ["sh", "-c", f'ulimit -t {CPU_SECONDS_MAX} && exec "$@"', "sh"]
         return subprocess.run(
             [*limited, str(self.squall), "learn", *words],
             cwd=folder,
-            env=dict(self.env, SQUALL_LESSONS_DIR=str(lessons)),
+            env=dict(self.env, SQUALL_LESSONS_DIR=str(lessons)) if lessons else self.env,
             capture_output=True,
             text=True,
             check=False,
@@ -225,9 +229,9 @@ def main() -> int:
 
     counts: Counter[str] = Counter()
     with tempfile.TemporaryDirectory() as scratch, ThreadPoolExecutor(args.jobs) as pool:
-        course = Course(args.squall.resolve(), Path(scratch), stages)
+        course = Course(args.squall.resolve(), Path(scratch))
         chosen = select(course, args)
-        judge = (lambda _: ("unchecked", "")) if args.list else course.judge
+        judge = (lambda _: ("unchecked", "")) if args.list else partial(course.judge, stages=stages)
         for mutant, (result, cause) in zip(chosen, pool.map(judge, chosen)):
             counts[result] += 1
             print(f"{result}\t{mutant}\t{cause}", flush=True)
