@@ -744,7 +744,9 @@ rule("A leader backs up until a follower's log matches its own.", function()
   reply(message, response)
   if not response.success then check_applied("a", "After a rejection") end
   for _, peer in ipairs(peers) do
-    expect(serve(peers, 3, function() return logs[peer][5] == 10 end),
+    -- In a later lesson, n1 may compact these entries as soon as the other follower has them.
+    local snapshot = { dest = peer, body = { type = "install_snapshot" } }
+    expect(serve(peers, 3, function() return logs[peer][5] == 10 or receive(snapshot, 0) end),
       "After 3 s, %s still lacks n1's entry 5. The terms of its entries are %s.", peer, logs[peer])
   end
 end)

@@ -256,8 +256,12 @@ rule("A restarted node keeps its own votes and those that it has acknowledged.",
     their original order?]]
   begin(4)
   vote("initial", 1, A, 2)
-  local acknowledgment = send_vote("ready", 1, A, nodes[3])
-  if acknowledgment then receive(acknowledgment, 0.5) else sleep(0.5) end
+
+  -- If n1 acknowledges this vote at once, it is killed right after that.
+  local acknowledgment, is_acknowledged = send_vote("ready", 1, A, nodes[3]), false
+  if acknowledgment then on(acknowledgment, function() is_acknowledged = true end) end
+  sleep(0)
+  if not is_acknowledged then sleep(0.5) end
   restart()
   vote("initial", 1, B, 2)
   check(not has_voted("echo", 1, B), "n1 echoed %s, and after a restart %s.", A, B)

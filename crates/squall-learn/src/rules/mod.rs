@@ -60,6 +60,8 @@ const REAL_TIME_ATTEMPTS: usize = 3;
 const REAL_TIME_THREADS: usize = 3;
 /// Maximum number of lines that are shown of the program's log.
 const LOG_LINES_MAX: usize = 6;
+const LATE_WRITE_HINT: &str = "Your node crashed after it had sent a message, but before it had \
+    finished saving. If that message depends on the saved data, save first.";
 const START_HINT: &str = "Does your program listen on the port in PORT, and keep running?";
 
 /// The program under test.
@@ -411,6 +413,12 @@ impl<'a> Rules<'a> {
                 malformed::explain(lua, &error)?
             }
         };
+
+        // A late write may be harmless, so it does not replace the rule's own hint.
+        if host.was_interrupted && host.error.is_none() {
+            hint =
+                Some(hint.map_or(LATE_WRITE_HINT.into(), |own| format!("{LATE_WRITE_HINT} {own}")));
+        }
 
         // A copy survives most exceptions, which then appear only in its own log.
         let mut logs = host.read_all_logs();

@@ -75,6 +75,8 @@ pub(crate) struct ProgramHost {
     pub(super) transcript: Transcript,
     /// Whether the rule is still waiting for the first process to open its port.
     pub(super) is_starting: bool,
+    /// Whether the latest crash came between a message and a later file operation.
+    pub(super) was_interrupted: bool,
     /// The reason why the program became unusable, if it did.
     pub(super) error: Option<StandaloneError>,
 }
@@ -107,6 +109,7 @@ impl ProgramHost {
             downtime: Duration::ZERO,
             transcript: Transcript::default(),
             is_starting: false,
+            was_interrupted: false,
             error: None,
         })
     }
@@ -303,10 +306,10 @@ impl ProgramHost {
             process.and_then(|process| process.crash_after_last_message(loses_power));
         self.kill();
 
-        if later_checkpoints.is_some() {
+        self.was_interrupted = later_checkpoints.is_some();
+        if self.was_interrupted {
             sync_log::rewind(&self.data_dir(name)?, later_checkpoints)?;
-            let note =
-                format!("{name} had sent its last message, but not finished its file operations");
+            let note = format!("{name} had sent a message, but not finished its file operations");
             self.record_step(String::new(), &note);
             self.transcript.highlight();
         }

@@ -162,8 +162,9 @@ impl StandaloneProcess {
         Ok(Self { channel, unread: VecDeque::new(), time, watch })
     }
 
-    /// Kills the program right after its last message, if no time has passed since then. That undoes
-    /// any file operations which followed the message, or any syncs too if it `loses_power`.
+    /// Kills the program right after the last message that the caller has received, if the latest
+    /// turn sent it and no time has passed. That undoes any file operations which followed the
+    /// message, and any syncs too if it `loses_power`.
     ///
     /// Returns the number of checkpoints after the restored one, if the files were reverted.
     #[must_use]
@@ -172,8 +173,9 @@ impl StandaloneProcess {
         drop(self.channel);
 
         let TurnWatch { data, latest, .. } = self.watch?;
-        let (step, _, messages) = latest.filter(|(_, time, count)| *time == now && *count > 0)?;
-        let checkpoint = step.after_messages(messages, loses_power)?;
+        let (step, _, sent) = latest.filter(|(_, time, _)| *time == now)?;
+        let received = sent.checked_sub(self.unread.len()).filter(|count| *count > 0)?;
+        let checkpoint = step.after_messages(received, loses_power)?;
         step.restore(&data, checkpoint).then(|| step.later_checkpoints(checkpoint))?
     }
 
