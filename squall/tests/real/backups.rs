@@ -185,6 +185,16 @@ fn a_restore_fills_a_linked_disk_and_can_be_repeated_until_it_is_used() {
     assert!(link.is_symlink() && disk.join("lost+found").is_dir());
     assert_fails(&cluster.shell.run(&format!("{restore},n1")), 73, "not empty");
 
+    // A repeat still reads the whole backup.
+    let whole = fs::read(cluster.shell.path("snapshot")).unwrap();
+    fs::write(cluster.shell.path("short"), &whole[..whole.len() - 1]).unwrap();
+    cluster.shell.run("restore short --data new --members n0").assert_code(65);
+
+    fs::create_dir_all(cluster.shell.path("twice/a")).unwrap();
+    symlink("a", cluster.shell.path("twice/b")).unwrap();
+    let twice = cluster.shell.run("restore snapshot --data twice --members a,b");
+    assert_fails(&twice, 73, "are the same directory");
+
     assert_serves_key(&mut cluster, "--data new");
     cluster.kill(0);
     assert_fails(&cluster.shell.run(restore), 73, "not empty");

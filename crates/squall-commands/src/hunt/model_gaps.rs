@@ -20,7 +20,9 @@ pub(super) fn list(scope: &HuntScope, tally: &HuntTally) -> Vec<String> {
 
     if has(POWER) || tally.faults.keys().any(is_crash) {
         gaps.push("kills do not aim at code that runs before init".to_owned());
-        gaps.extend(scope.hidden_writes.iter().map(|why| format!("kills {why}")));
+        if let Some(why) = &scope.hidden_writes {
+            gaps.push(format!("kills {why} (try --nemesis power)"));
+        }
     }
     if has(POWER) {
         gaps.push("a power loss never keeps a part of the unsynced data".to_owned());

@@ -33,7 +33,7 @@ pub(super) fn describe(scope: &HuntScope, tally: &HuntTally) -> String {
             [] => "the node stores nothing in SQUALL_DATA".to_owned(),
             names => format!("the node's files look like debug logs: {}", names.join(", ")),
         };
-        parts.push(format!("no restarts, because {why} (--nemesis\u{a0}kill)"));
+        parts.push(format!("no restarts, because {why} (--nemesis\u{a0}kill,kill-between-writes)"));
         names.retain(|name| faults::find(name).is_some_and(|it| it.family() != Family::Crash));
     }
 

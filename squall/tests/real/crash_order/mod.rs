@@ -129,6 +129,13 @@ fn a_reply_can_overtake_a_write_that_is_not_awaited() {
 }
 
 #[test]
+fn a_synced_file_counts_as_data_although_it_is_named_like_a_debug_log() {
+    let set = Set::new(&crate::languages::PYTHON);
+    set.install("set.py", &set.shell.read("set.py").replace("\"log\"", "\"set.log\""));
+    set.assert_loses_data("", "reply append sync");
+}
+
+#[test]
 fn plans_of_generator_4_still_lose_every_message_of_an_interrupted_step() {
     let set = Set::new(&crate::languages::PYTHON);
     set.assert_loses_data(TEARS, "reply append");
@@ -144,8 +151,8 @@ fn plans_of_generator_4_still_lose_every_message_of_an_interrupted_step() {
 #[test]
 fn a_pass_names_the_crashes_that_could_not_happen() {
     let set = Set::new(&crate::languages::PYTHON);
-    let test = "test g-set --bin ./set.py --node-count 1 --seed 1 --time-limit 3 --nemesis kill";
-    run(&set.shell, &format!("{test} --clock virtual -- reply append"))
+    let test = "test g-set --bin ./set.py --node-count 1 --seed 1 --rate 40 --nemesis kill";
+    run(&set.shell, &format!("{test} --time-limit 3 --clock virtual -- reply append"))
         .assert_code(0)
         .assert_stdout_contains("no kill came within a handler");
 

@@ -3,6 +3,7 @@
 //! A restore marks all directories, stages the files of all members, moves them into place, and
 //! then removes the markers. After an interruption, the markers remain until it is repeated.
 
+use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, ErrorKind, Seek};
 use std::path::{Path, PathBuf};
@@ -19,6 +20,7 @@ use squall_terminal::out::print_stderr;
 use super::file::{CONTENTS, Reader, STATE};
 use super::marker::find_blocking_marker;
 use super::staging::{StagedMember, find_existing_file};
+use super::verify::verify;
 use super::{BackupInput, find_system, quote_path, sync_directory};
 use crate::run::addresses::check_name;
 use crate::run::default_data_dir;
@@ -69,7 +71,8 @@ pub fn restore_from(
         }
     }
 
-    restore.write(input, &pending)?;
+    restore.check_distinct_directories()?;
+    restore.write(systems, input, &pending)?;
     restore.warn_about_other_restore();
     let verb = if pending.is_empty() { "Already restored" } else { "Restored" };
     Ok(format!(
@@ -119,8 +122,28 @@ impl Restore<'_> {
         )))
     }
 
+    /// Fails if links lead from two members to one directory.
+    fn check_distinct_directories(&self) -> Result<(), Failure> {
+        let mut owners = BTreeMap::new();
+        for &at in &self.chosen {
+            let Ok(real) = self.directory(at).canonicalize() else { continue };
+            if let Some(other) = owners.insert(real, at) {
+                let [one, other] = [other, at].map(|member| quote_path(&self.directory(member)));
+                return Err(Failure::cannot_create(format!(
+                    "{one} and {other} are the same directory; each member needs its own"
+                )));
+            }
+        }
+        Ok(())
+    }
+
     /// Writes the directories of the members at the positions `pending`.
-    fn write(&self, input: BackupInput, pending: &[usize]) -> Result<(), Failure> {
+    fn write(
+        &self,
+        systems: &[&Descriptor],
+        input: BackupInput,
+        pending: &[usize],
+    ) -> Result<(), Failure> {
         // Marking precedes the slow steps, so that a supervisor cannot start an empty cluster.
         let mut members = Vec::new();
         for &at in pending {
@@ -138,6 +161,10 @@ impl Restore<'_> {
                 restore_member_files(self.system, &mut file, &member.stage(), (&self.names, at))
                     .map_err(self.failure_in(member.directory()))?;
             }
+        } else {
+            // A repeated restore needs nothing from the backup, but must not approve a damaged one.
+            let verified = verify(systems, &[], &mut input.into_stream());
+            verified.map_err(self.failure_in(&self.data))?;
         }
 
         let names = self.chosen_names();

@@ -5,7 +5,7 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use squall_world::{Bounds, CHECKPOINT_BYTES_MAX, End, World};
+use squall_world::{Bounds, CHECKPOINT_BYTES_MAX, End, Plan, World};
 
 use super::Hunt;
 use crate::plan::RunError;
@@ -51,6 +51,19 @@ impl Hunt {
         self.hidden_writes.as_deref()
     }
 
+    /// Returns whether any program syncs a file in a run without faults.
+    pub(super) fn syncs_files(&self) -> Result<bool, RunError> {
+        if !self.uses_virtual_time() || self.real_time_reason.is_some() {
+            return Ok(false);
+        }
+
+        let plan = self.plan_that_logs_syncs();
+        let runner = self.lease_runner();
+        runner.run(&plan, Bounds::WORKBENCH, World::run)?;
+        let Some(dir) = runner.pool_dir() else { return Ok(false) };
+        Ok(plan.nodes.iter().any(|node| sync_log::has_own_syncs(&dir.join("data").join(node))))
+    }
+
     /// Performs a run without faults, in which the programs log their syncs. Returns how they sync,
     /// and the result of [`Self::hidden_writes`].
     pub(super) fn observe_files(&self) -> Result<(SyncUsage, Option<String>), RunError> {
@@ -59,9 +72,7 @@ impl Hunt {
             return Ok((SyncUsage::Unknown, None));
         }
 
-        let mut plan = self.calibration_plan();
-        plan.knobs.insert(SYNC_LOG_KNOB.to_owned(), true.into());
-        let plan = Arc::new(plan);
+        let plan = self.plan_that_logs_syncs();
         let runner = self.lease_runner();
         let report = runner.run(&plan, Bounds::WORKBENCH, World::run)?;
         let is_complete = report.end == End::Done && report.exits.is_empty();
@@ -101,6 +112,12 @@ impl Hunt {
             _ => SyncUsage::Synced,
         };
         Ok((usage, hidden_writes))
+    }
+
+    fn plan_that_logs_syncs(&self) -> Arc<Plan> {
+        let mut plan = self.calibration_plan();
+        plan.knobs.insert(SYNC_LOG_KNOB.to_owned(), true.into());
+        Arc::new(plan)
     }
 }
 

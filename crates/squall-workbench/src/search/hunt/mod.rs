@@ -229,6 +229,11 @@ impl Hunt {
         if hunt.uses_virtual_time() {
             hunt.calibrate()?;
         }
+        if !hunt.ignored_files.is_empty() && hunt.syncs_files()? {
+            // Nobody syncs a debug log, whatever its name.
+            hunt.stores_data = true;
+            hunt.ignored_files.clear();
+        }
         hunt.faults = scope::allowed_faults(&hunt);
         // Go source is built again if it now needs the file hooks.
         let plan = hunt.calibration_plan();
