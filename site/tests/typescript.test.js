@@ -224,6 +224,18 @@ test("a kill between two file operations has the native effect", async () => {
   assert.equal(last.hash, (await runNatively(run)).last.hash);
 });
 
+test("a reply that precedes its write survives the kill, as it does natively", async () => {
+  const faults = "--nemesis kill-between-writes --nemesis-interval 0.2";
+  const line = `squall test -w store --bin ./node.py -n n1 --rate 50 --seed 1 --time-limit 5`;
+  const change = '  change(msg.get("key"), msg.get("value"));\n';
+  const reply = '  node.reply(msg, { type: "write_ok" });\n';
+  const run = job(STORE, (text) => text.replace(change + reply, reply + change), `${line} ${faults}`);
+
+  const { last, output } = await engine.run(run);
+  assert.equal(last.exit, 1, output);
+  assert.equal(last.hash, (await runNatively(run)).last.hash);
+});
+
 test("hundreds of incarnations can each use much memory", async () => {
   const faults = "--nemesis kill --nemesis-interval 0.1";
   const line = `squall test -w echo --bin ./node.py -n n1 --seed 1 --time-limit 80 ${faults}`;

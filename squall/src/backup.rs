@@ -14,7 +14,7 @@ use squall_terminal::out::{format_thousands, pluralize, print_stderr, print_stdo
 use crate::cli::{BackupArgs, RestoreArgs, StoreArgs};
 use crate::systems::{CONTENT_CHECKERS, RESCUE_READERS, SYSTEMS};
 
-/// What a new backup contains.
+/// The contents of a new backup.
 enum Contents {
     Snapshot { system: &'static str, bytes: u64 },
     Keys(u64),

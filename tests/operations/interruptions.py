@@ -304,7 +304,7 @@ def check_interruption(scenario: Scenario, operation: Operation, fault: str) -> 
     tree = read_tree(scenario.work)
     state = scenario.classify(before, tree)
 
-    # What the command reports must be true.
+    # The message must match the state of the files.
     require(outcome.status != 0 or state == "new", f"it succeeded, but left {state}:\n{outcome}")
     if fault == "full disk" and outcome.status != 0:
         outcome.refused("o space left")

@@ -49,7 +49,7 @@ impl Disk {
                 if loses_power {
                     PowerLoss::apply(data)?;
                 }
-                // Whatever has survived counts as durable from now on.
+                // The surviving data counts as durable from now on.
                 sync_log::clear(data)
             }
         }
