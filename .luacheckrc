@@ -67,7 +67,7 @@ files["crates/squall-learn/src/rules/prelude.lua"] = {
     host = {
       fields = {
         "connect", "erase", "is_service", "kill", "receive", "record", "request", "respond", "send",
-        "highlight", "lose_power", "snapshot", "start", "tear", "unsynced_name",
+        "crash", "highlight", "lose_power", "snapshot", "start", "tear", "unsynced_name",
         "is_virtual", "step_clock", "pause",
       },
     },

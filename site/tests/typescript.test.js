@@ -229,7 +229,8 @@ test("a reply that precedes its write survives the kill, as it does natively", a
   const line = `squall test -w store --bin ./node.py -n n1 --rate 50 --seed 1 --time-limit 5`;
   const change = '  change(msg.get("key"), msg.get("value"));\n';
   const reply = '  node.reply(msg, { type: "write_ok" });\n';
-  const run = job(STORE, (text) => text.replace(change + reply, reply + change), `${line} ${faults}`);
+  const replyFirst = (text) => text.replace(change + reply, reply + change);
+  const run = job(STORE, replyFirst, `${line} ${faults}`);
 
   const { last, output } = await engine.run(run);
   assert.equal(last.exit, 1, output);

@@ -414,17 +414,7 @@ impl<'a> Rules<'a> {
             }
         };
 
-        // A late write may be harmless, so it does not replace the rule's own hint.
-        if host.was_interrupted && host.error.is_none() {
-            hint =
-                Some(hint.map_or(LATE_WRITE_HINT.into(), |own| format!("{LATE_WRITE_HINT} {own}")));
-        }
-
-        // A copy survives most exceptions, which then appear only in its own log.
-        let mut logs = host.read_all_logs();
-        let with_exception = logs.iter().position(|log| parse_first_exception(log).is_some());
-        let shown = with_exception.or_else(|| logs.iter().position(|log| !log.is_empty()));
-        let full_log = logs.swap_remove(shown.filter(|_| host.error.is_none()).unwrap_or(0));
+        let full_log = choose_log(&host);
         let has_trace =
             ["Traceback", "Error", "panic"].iter().any(|marker| full_log.contains(marker));
         let exception = parse_first_exception(&full_log);
@@ -434,7 +424,7 @@ impl<'a> Rules<'a> {
         Ok(Some(AttemptOutcome::Failed(Violation {
             title,
             text,
-            hint: if host.is_starting { Some(START_HINT.into()) } else { hint },
+            hint: choose_hint(&host, hint),
             exception,
             transcript,
             run: None,
@@ -443,6 +433,28 @@ impl<'a> Rules<'a> {
             may_be_stall: host.error.is_some() && !has_trace && !subject.is_simulated_service(),
         })))
     }
+}
+
+/// Returns the hint for a failure, given the one that the rule has set.
+fn choose_hint(host: &ProgramHost, own: Option<String>) -> Option<String> {
+    if host.is_starting {
+        return Some(START_HINT.into());
+    }
+    if !host.was_interrupted || host.error.is_some() {
+        return own;
+    }
+
+    // A late write may be harmless, so it does not replace the rule's own hint.
+    Some(own.map_or(LATE_WRITE_HINT.into(), |own| format!("{LATE_WRITE_HINT} {own}")))
+}
+
+/// Returns the log that best explains a failure. A copy survives most exceptions, which then appear
+/// only in its own log.
+fn choose_log(host: &ProgramHost) -> String {
+    let mut logs = host.read_all_logs();
+    let with_exception = logs.iter().position(|log| parse_first_exception(log).is_some());
+    let shown = with_exception.or_else(|| logs.iter().position(|log| !log.is_empty()));
+    logs.swap_remove(shown.filter(|_| host.error.is_none()).unwrap_or(0))
 }
 
 fn shared_pool(subject: &TestedProgram) -> Option<ProcessPool> {

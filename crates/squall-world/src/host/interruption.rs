@@ -4,6 +4,7 @@ use super::Output;
 
 /// The faults that wait for a node's next write; see [`Host::interrupt_step`](super::Host).
 #[derive(Clone, Debug, Default)]
+#[non_exhaustive]
 pub struct WriteFaults {
     /// The kills between writes, in order of preference.
     pub(crate) kills: Vec<CrashPoint>,

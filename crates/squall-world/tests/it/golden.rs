@@ -12,7 +12,7 @@ use crate::fixture::{Scenario, kill_fault, scripted_request};
 fn latencies() {
     let draw = |shape, i: u64| Latency { mean_ns: 1_000_000, shape }.draw(7, Lineage(i));
     let row = |shape| [0, 1, 2, u64::MAX].map(|i| draw(shape, i));
-    assert_eq!(GENERATOR, 4);
+    assert_eq!(GENERATOR, 5);
     assert_eq!(row(Shape::Constant), [1_000_000; 4]);
     assert_eq!(row(Shape::Uniform), [1_433_177, 1_272_997, 1_693_096, 1_460_509]);
     assert_eq!(row(Shape::Exponential), [333_253, 451_772, 166_588, 314_361]);

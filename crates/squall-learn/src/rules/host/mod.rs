@@ -290,15 +290,15 @@ impl ProgramHost {
         self.fast_clock().is_some_and(|clock| clock.borrow().has_failed())
     }
 
-    /// Returns whether a kill could come between the node's message and a later file operation. Go's
-    /// library holds its messages until the end of the turn, and the hooks would cost another build.
+    /// Returns whether a kill could come between a message and a later file operation. Go's library
+    /// holds its messages until the end of the turn, and the hooks would cost another build.
     fn may_save_after_sending(&self, plan: &Plan) -> bool {
         let program = plan.knobs.get("bin").and_then(Json::as_str).map(Path::new);
         let has_go_library = |path: &Path| is_go_source(path) && !is_plain_go_source(path);
         self.needs.restarts && !program.is_some_and(has_go_library)
     }
 
-    /// Kills the node at the worst moment: right after its last message, if that was only just sent.
+    /// Kills the node at the worst moment: right after its last message, if no time has passed.
     fn crash(&mut self, name: &str, loses_power: bool) -> Result<()> {
         self.downtime = self.now();
         let process = self.process.take();

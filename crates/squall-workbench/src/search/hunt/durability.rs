@@ -1,5 +1,5 @@
-//! Decides whether the kills of a hunt also discard a program's unsynced writes, and finds the writes
-//! that they cannot interrupt.
+//! Decides whether the kills of a hunt also discard a program's unsynced writes, and finds the
+//! writes that they cannot interrupt.
 
 use std::fs;
 use std::path::Path;
@@ -44,8 +44,8 @@ impl Hunt {
         self.sync_usage == SyncUsage::Synced || self.settings.loses_power()
     }
 
-    /// Returns which of the programs' writes a kill cannot interrupt, as the end of a sentence about
-    /// kills, if a run without faults has shown any.
+    /// Returns which of the programs' writes a kill cannot interrupt, as the end of a sentence
+    /// about kills, if a run without faults has shown any.
     #[must_use]
     pub fn hidden_writes(&self) -> Option<&str> {
         self.hidden_writes.as_deref()

@@ -25,8 +25,8 @@ const TURN_TIMEOUT: Duration = Duration::from_secs(20);
 /// Maximum number of lines that are read ahead, and of messages in one turn.
 pub(super) const LINES_MAX: usize = 100_000;
 
-/// The number of turns of an incarnation that a crash can interrupt. Later ones make no checkpoints,
-/// because each is a copy of all files.
+/// The number of turns of an incarnation that a crash can interrupt. Later ones make no
+/// checkpoints, because each is a copy of all files.
 const WATCHED_TURNS_MAX: u64 = 256;
 
 type Listener = Option<Box<dyn TurnListener>>;
