@@ -90,8 +90,10 @@ fn a_late_response_of_a_service_counts_an_addition_twice() {
 fn a_sync_before_the_flush_loses_an_acknowledged_write() {
     let hunt = format!("{SET_HUNT} --runs 20 --rate 10 --json");
     let shell = install_python(&journaled_set("os.fsync(journal); journal.flush()", ":"));
-    assert!(finding(&run(&shell, &hunt))["faults"]["power"].is_u64());
-    run(&shell, "replay latest").assert_code(1).assert_stdout_contains("✓ identical run");
+    finding(&run(&shell, &hunt));
+    let replay = run(&shell, "replay latest");
+    replay.assert_code(1).assert_stdout_contains("✓ identical run");
+    replay.assert_stdout_contains("power loss");
 
     // The library's function makes no system call in virtual time.
     for sync in ["os.fsync", "fsync"] {
