@@ -47,6 +47,8 @@ pub const STORM_LIMIT_KNOB: &str = "storm_limit";
 pub const NOT_READY: &str = "SQ31";
 /// The knob with which a start-up that never ends is a run with a finding, instead of an error.
 pub const JUDGES_STARTUP_KNOB: &str = "judges_startup";
+/// The setting and knob that make an application's errors in a run without faults a violation.
+pub const FAIL_ON_ERRORS_KNOB: &str = "fail_on_errors";
 /// The knob that holds the digest of each simulated service's image.
 pub const IMAGES_KNOB: &str = "images";
 /// The mark that counts the exits that a restart policy has covered. It exists if there were any.

@@ -28,7 +28,8 @@ use squall_workbench::{NodeChoice, POWER, Settings, WorldBuilder, check_plan};
 use squall_workload::operations::OPERATIONS;
 use squall_world::faults::Family;
 use squall_world::real::{
-    CLUSTER, DISK_ERROR_FAULT, REDEPLOY_FAULT, SDK_KNOB, STORM_LIMIT_KNOB, WARM_UP_KNOB,
+    CLUSTER, DISK_ERROR_FAULT, FAIL_ON_ERRORS_KNOB, REDEPLOY_FAULT, SDK_KNOB, STORM_LIMIT_KNOB,
+    WARM_UP_KNOB,
 };
 use squall_world::variations::Variation;
 use squall_world::{Bounds, ClockKind, EventPlan, Plan, Shape, World};
@@ -336,6 +337,10 @@ fn read_knobs(file: &ClusterFile) -> Result<Vec<(&'static str, Value)>, Error> {
             return Err(entry.error("expected a number of messages from 1 to 4294967295"));
         };
         knobs.push((STORM_LIMIT_KNOB, messages.into()));
+    }
+
+    if file.settings.get(FAIL_ON_ERRORS_KNOB).map_or(Ok(false), Entry::flag)? {
+        knobs.push((FAIL_ON_ERRORS_KNOB, true.into()));
     }
     Ok(knobs)
 }

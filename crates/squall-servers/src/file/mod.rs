@@ -48,6 +48,7 @@ const COMMON_KEYS: &[&str] = &[
     "driver_timeout",
     "antithesis_dir",
     squall_world::real::STORM_LIMIT_KNOB,
+    squall_world::real::FAIL_ON_ERRORS_KNOB,
 ];
 
 /// The flags that take precedence over the file.

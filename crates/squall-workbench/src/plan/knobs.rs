@@ -80,6 +80,7 @@ pub(crate) struct Knobs {
     /// Whether a hunt generated the plan.
     pub(crate) hunt: bool,
 
+    fail_on_errors: bool,
     boot: Option<Boot>,
     reseeds: Vec<Reseed>,
     invariants: Option<String>,
