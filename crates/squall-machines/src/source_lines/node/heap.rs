@@ -51,6 +51,8 @@ pub(super) struct Offsets {
     pub(super) code_bytecode: u64,
     pub(super) code_table: u64,
     pub(super) reaction_next: u64,
+    /// Whether an entry of a table of positions has its flags in its lowest bits, not in its sign.
+    pub(super) has_position_flags: bool,
 }
 
 const NODE_20: Offsets = Offsets {
@@ -62,6 +64,7 @@ const NODE_20: Offsets = Offsets {
     code_bytecode: 16,
     code_table: 24,
     reaction_next: 8,
+    has_position_flags: false,
 };
 const NODE_22: Offsets = Offsets {
     function_shared: 32,
@@ -72,8 +75,10 @@ const NODE_22: Offsets = Offsets {
     code_bytecode: 8,
     code_table: 16,
     reaction_next: 16,
+    has_position_flags: false,
 };
 const NODE_24: Offsets = Offsets { shared_script: 40, ..NODE_22 };
+const NODE_26: Offsets = Offsets { has_position_flags: true, ..NODE_24 };
 
 pub(super) struct Layout {
     pub(super) offsets: Offsets,
@@ -92,6 +97,7 @@ impl Layout {
             (11, 3) => NODE_20,
             (12, 4) => NODE_22,
             (13, 6) => NODE_24,
+            (14, 6) => NODE_26,
             _ => return None,
         };
 

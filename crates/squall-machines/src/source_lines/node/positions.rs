@@ -10,6 +10,8 @@ const CODE_START: u64 = 40;
 const WIDE: u8 = 0;
 const EXTRA_WIDE: u8 = 1;
 const SCALES: usize = 3;
+/// The flags of an entry tell whether it is a statement, and whether it can have a breakpoint.
+const ENTRY_FLAG_BITS: u32 = 2;
 /// A `SourcePosition` has a flag, and then the offset in the script plus one.
 const POSITION_MASK: i64 = (1 << 30) - 1;
 
@@ -71,14 +73,24 @@ impl Heap<'_> {
         let mut start = 0_u64;
         let mut position = 0_i64;
 
-        while let Some(distance) = take_signed(&mut rest) {
-            // The distance to an expression is inverted, and that to a statement is not.
-            start = start.checked_add(distance.max(!distance).cast_unsigned())?;
+        while let Some(distance) = self.take_distance(&mut rest) {
+            start = start.checked_add(distance)?;
             if start > offset {
                 break;
             }
             position = position.checked_add(take_signed(&mut rest)?)?;
         }
         usize::try_from((position >> 1 & POSITION_MASK) - 1).ok()
+    }
+
+    /// Takes the number of bytes of bytecode between an entry of that table and the previous one.
+    fn take_distance(&self, table: &mut &[u8]) -> Option<u64> {
+        if self.layout.offsets.has_position_flags {
+            return Some(take_unsigned(table)? >> ENTRY_FLAG_BITS);
+        }
+
+        // The distance to an expression is inverted, and that to a statement is not.
+        let distance = take_signed(table)?;
+        Some(distance.max(!distance).cast_unsigned())
     }
 }
