@@ -5,7 +5,7 @@ use std::io::{self, BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use squall_debugger::{Debugger, RecordingError};
+use squall_debugger::{Debugger, Recording, RecordingError};
 use squall_terminal::out::Painter;
 use squall_terminal::secrets::mask_values_in_json;
 use squall_terminal::stop;
@@ -17,7 +17,7 @@ use squall_workbench::{
 };
 use squall_world::{Plan, real};
 
-use crate::debug::{explain_refusal, record, tell_story};
+use crate::debug::{check_recording_is_on, explain_refusal, record, tell_story};
 use crate::hunt::FindingMetadata;
 use crate::platform::{activity_without_faults, add_source_lines, describe_engine};
 
@@ -105,6 +105,18 @@ pub(crate) fn create(plan: &Plan, checked: &CheckedRun, dir: &Path) -> Option<Ev
     Some(story)
 }
 
+/// Returns a run's recording. It makes a new one only if recording is on.
+fn record_for_report(
+    plan: &Plan,
+    checked: &CheckedRun,
+    dir: &Path,
+) -> Result<Recording, RecordingError> {
+    match check_recording_is_on() {
+        Ok(()) => record::load_or_record(plan, checked, dir),
+        Err(error) => record::load(dir).ok_or(error),
+    }
+}
+
 /// Follows the wrong value through a recording of servers, if they run on the shims.
 fn follow_servers(
     plan: &Plan,
@@ -116,7 +128,7 @@ fn follow_servers(
     let is_wanted = plan.has_servers()
         && !is_about_traffic
         && record::is_debuggable(plan, checked.word.as_str());
-    let recording = is_wanted.then(|| record::load_or_record(plan, checked, dir))?;
+    let recording = is_wanted.then(|| record_for_report(plan, checked, dir))?;
     Some(recording.map(|recording| tell_story(&Debugger::new(recording))))
 }
 
@@ -144,7 +156,7 @@ fn explain_nodes(
     } else if checked.last.1 > RECORDED_LINES_MAX {
         postpone("the run is long")
     } else {
-        record::load_or_record(plan, checked, dir)
+        record_for_report(plan, checked, dir)
     };
 
     match recording {

@@ -99,6 +99,22 @@ fn a_value_that_a_restart_has_lost_leads_to_its_earlier_writer() {
 }
 
 #[test]
+fn with_recording_turned_off_only_the_debugger_records() {
+    let (shell, _) = stale_read();
+    let mut replay = shell.command("replay plan.json --store other");
+    let output = replay.env("SQUALL_NO_RECORDING", "1").output().unwrap();
+    let report = String::from_utf8(output.stdout).unwrap();
+    assert_eq!(output.status.code(), Some(1), "{report}");
+    assert!(report.contains("SQUALL_NO_RECORDING is set"), "{report}");
+    assert!(!report.contains("node.py:35"), "{report}");
+    assert!(!shell.path("other/latest/recording.json").exists());
+
+    let mut debug = shell.command("debug --store other");
+    let output = debug.env("SQUALL_NO_RECORDING", "1").output().unwrap();
+    assert!(String::from_utf8(output.stdout).unwrap().contains("node.py:35"));
+}
+
+#[test]
 fn a_recording_repeats_and_is_refused_if_the_run_changes() {
     let (shell, _) = stale_read();
     let file = "store/latest/recording.json";

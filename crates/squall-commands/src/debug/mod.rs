@@ -26,6 +26,22 @@ use crate::runs::{self, SavedRun};
 /// The file in a lesson's store that has the recording of the last broken rule.
 pub const RULE_FILE: &str = "broken-rule.json";
 
+/// Turns off the recording that follows a failure, if it is set to anything but nothing or `0`.
+const NO_RECORDING_VARIABLE: &str = "SQUALL_NO_RECORDING";
+
+/// Checks that a report may record a failure. A debugger that the user opens always may.
+///
+/// # Errors
+/// If the user has turned recording off.
+pub fn check_recording_is_on() -> Result<(), RecordingError> {
+    match std::env::var_os(NO_RECORDING_VARIABLE) {
+        Some(value) if !value.is_empty() && value != "0" => {
+            Err(RecordingError::Failed(format!("{NO_RECORDING_VARIABLE} is set")))
+        }
+        _ => Ok(()),
+    }
+}
+
 /// Answers one question.
 ///
 /// # Errors

@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use squall_commands::debug::{RULE_FILE, explain_refusal, tell_story};
+use squall_commands::debug::{RULE_FILE, check_recording_is_on, explain_refusal, tell_story};
 use squall_debugger::{Debugger, RecordingError};
 use squall_terminal::files;
 use squall_terminal::out::{Painter, escape_for_display, write_paragraph};
@@ -29,7 +29,7 @@ pub(crate) fn record(violation: &Violation) -> Result<Debugger, RecordingError> 
 
 /// Returns the steps that led to a broken rule, with their lines if they can be recorded.
 pub(super) fn format(violation: &Violation) -> String {
-    match record(violation) {
+    match check_recording_is_on().and_then(|()| record(violation)) {
         Ok(debugger) => {
             let mut text = String::from("\n");
             write_event_sequence(&tell_story(&debugger), Painter::stdout(), &mut text);
