@@ -16,7 +16,7 @@ use squall_config::Error;
 use squall_machines::{LaunchSpec, Machines};
 use squall_node::{Bytes, Form, Refusal, code};
 use squall_workload::Machine;
-use squall_world::real::REDEPLOY_FAULT;
+use squall_world::faults::Property;
 use squall_world::{Output, PrintedMessage};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::spawn_local;
@@ -80,7 +80,12 @@ impl Sessions {
         if kind == "init" {
             spawn_local(async move {
                 // A grace period does not count toward the time that a server has for its start.
-                if connector.config.plan.events.iter().any(|it| it.what == REDEPLOY_FAULT) {
+                if connector
+                    .config
+                    .plan
+                    .faults()
+                    .any(|fault| fault.has(Property::ReplacesContainer))
+                {
                     connector.wait_for_pending_changes(node).await;
                 }
 

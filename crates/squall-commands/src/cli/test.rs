@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use clap::Args;
 use clap::builder::ArgPredicate::IsPresent;
+use squall_world::faults::{self, FAULTS, Family, Fault, Property};
 
 use super::modes::ExplicitArgs;
 
@@ -360,12 +361,26 @@ fn workload_help() -> String {
 }
 
 fn nemesis_help() -> String {
-    let mut faults: Vec<_> = squall_world::faults::FAULTS.iter().collect();
-    faults.sort_by_key(|fault| fault.family());
-    let names = Vec::from_iter(faults.iter().map(|fault| fault.name)).join(" ");
+    let mut for_nodes = Vec::from_iter(FAULTS);
+    for_nodes.sort_by_key(|fault| fault.family());
+    let for_nodes = Vec::from_iter(for_nodes.iter().map(|fault| fault.name)).join(" ");
+
+    let requirement = |fault: &Fault| {
+        [Property::NeedsVirtualTime, Property::ReplacesContainer]
+            .into_iter()
+            .find(|property| fault.has(*property))
+    };
+    let for_servers = |wanted: Option<Property>| {
+        let others = faults::all().skip(FAULTS.len());
+        let others = others
+            .filter(|fault| fault.family() != Family::Command && requirement(fault) == wanted);
+        Vec::from_iter(others.map(|fault| fault.name)).join(" ")
+    };
     format!(
-        "Comma-separated faults to inject: {names}. For real servers, also: power bit-flip \
-         truncate lose-response reset. For simulated ones: stall stall-sync disk-error disk-full. \
-         For Compose files: redeploy"
+        "Comma-separated faults to inject: {for_nodes}. For real servers, also: power {}. For \
+         simulated ones: {}. For Compose files: {}",
+        for_servers(None),
+        for_servers(Some(Property::NeedsVirtualTime)),
+        for_servers(Some(Property::ReplacesContainer))
     )
 }

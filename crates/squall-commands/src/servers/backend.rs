@@ -8,8 +8,9 @@ use squall_terminal::exit::{Cause, Failure};
 use squall_terminal::out::print_stderr;
 use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::server_faults::{
-    CustomFaults, KILL_BETWEEN_WRITES, POWER, SIMULATED_FAULTS, TORN_WRITE, with_events,
+    CustomFaults, KILL_BETWEEN_WRITES, POWER, TORN_WRITE, has, with_events,
 };
+use squall_world::faults::Property;
 use squall_world::holds::HOLDS_KNOB;
 use squall_world::real::{CLUSTER, IMAGES_KNOB, STALL_FAULT, STALL_SYNC_FAULT};
 use squall_world::variations::{BOOT_KNOB, RESEEDS_KNOB};
@@ -143,7 +144,7 @@ fn convert_fault(event: &EventPlan, has_power: bool, all: &[String]) -> Option<E
         KILL_BETWEEN_WRITES if loses_power && has_power => POWER,
         KILL_BETWEEN_WRITES => "kill",
         POWER | TORN_WRITE if !has_power => "kill",
-        _ if SIMULATED_FAULTS.contains(&name) => {
+        _ if has(name, Property::NeedsVirtualTime) => {
             print_stderr(&format!("squall: {name} is left out, because it needs virtual time"));
             return None;
         }

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 
 use squall_servers::{Backend, ClusterFile};
 use squall_workbench::{POWER, Settings};
-use squall_world::faults::Family;
+use squall_world::faults::{Family, Property};
 use squall_world::real::{
     LOSE_RESPONSE_FAULT, REDEPLOY_FAULT, RESET_FAULT, STALL_FAULT, STALL_SYNC_FAULT,
 };
 
-use super::faults::{KILL_BETWEEN_WRITES, LEADER_SUFFIX, SIMULATED_FAULTS, TORN_WRITE, family};
+use super::faults::{KILL_BETWEEN_WRITES, LEADER_SUFFIX, family, has};
 
 /// The faults of a hunt without `--nemesis`, if they apply to the cluster.
 const DEFAULT_FAULTS: [&str; 11] = [
@@ -62,8 +62,10 @@ impl HuntedCluster<'_> {
         if let Some(driver) = self.file.fault_intolerant_driver() {
             return Some(format!("the driver {driver} does not set tolerates_faults"));
         }
-        let needs_power = [POWER, TORN_WRITE].contains(&name);
-        if needs_power
+        if has(name, Property::NeedsVirtualTime) && !self.is_simulated {
+            return Some("only in virtual time".to_owned());
+        }
+        if has(name, Property::NeedsPowerLoss)
             && !self.is_simulated
             && let Err(it) = self.network.check_supports_power_loss()
         {
@@ -71,15 +73,11 @@ impl HuntedCluster<'_> {
         }
         let (retries, nodes) = (self.settings.retries, self.settings.nodes.len());
         let mut operations = self.file.operations().iter();
-        let needs_files = needs_power
-            || [KILL_BETWEEN_WRITES, STALL_SYNC_FAULT].contains(&name)
-            || family(name) == Family::DiskFailure;
+        let needs_files = has(name, Property::NeedsDataDirectory);
+        let replaces_container = has(name, Property::ReplacesContainer);
         let text = match family(name) {
-            _ if SIMULATED_FAULTS.contains(&name) && !self.is_simulated => "only in virtual time",
-            Family::Crash if name == REDEPLOY_FAULT && !self.file.is_compose() => {
-                "only for Compose files"
-            }
-            Family::Crash if name == REDEPLOY_FAULT && !self.is_simulated => {
+            _ if replaces_container && !self.file.is_compose() => "only for Compose files",
+            _ if replaces_container && !self.is_simulated => {
                 "in Docker, only on request, with --nemesis"
             }
             Family::Partition

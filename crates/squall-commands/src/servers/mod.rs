@@ -21,16 +21,13 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::{StatusLine, escape_for_display, print_stderr};
 use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::server_faults::{
-    self as faults, CustomFaults, Exemptions, LEADER_SUFFIX, SIMULATED_FAULTS, TORN_WRITE, family,
+    self as faults, CustomFaults, Exemptions, LEADER_SUFFIX, family,
 };
 use squall_workbench::server_hunt::ServerHunt;
 use squall_workbench::{NodeChoice, POWER, Settings, WorldBuilder, check_plan};
 use squall_workload::operations::OPERATIONS;
-use squall_world::faults::Family;
-use squall_world::real::{
-    CLUSTER, DISK_ERROR_FAULT, FAIL_ON_ERRORS_KNOB, REDEPLOY_FAULT, SDK_KNOB, STORM_LIMIT_KNOB,
-    WARM_UP_KNOB,
-};
+use squall_world::faults::{Family, Property};
+use squall_world::real::{CLUSTER, FAIL_ON_ERRORS_KNOB, SDK_KNOB, STORM_LIMIT_KNOB, WARM_UP_KNOB};
 use squall_world::variations::Variation;
 use squall_world::{Bounds, ClockKind, EventPlan, Plan, Shape, World};
 
@@ -207,10 +204,17 @@ impl Cluster {
             .any(|it| is_wanted(it))
     }
 
+    /// Returns the name of a requested fault that has this property.
+    fn find_fault_with(&self, property: Property) -> Option<&'static str> {
+        let candidates = squall_world::faults::all().filter(|fault| fault.has(property));
+        let mut names = candidates.map(|fault| fault.name);
+        names.find(|name| self.has_fault_matching(|requested| requested == *name))
+    }
+
     fn needs_power_loss(&self) -> bool {
         let loses_power = |event: &EventPlan| event.words.get("power") == Some(&true.into());
         self.has_fault_matching(|name| {
-            [POWER, TORN_WRITE, DISK_ERROR_FAULT].contains(&name.trim_end_matches(LEADER_SUFFIX))
+            faults::has(name.trim_end_matches(LEADER_SUFFIX), Property::NeedsPowerLoss)
         }) || self.schedule.events().any(loses_power)
     }
 
@@ -223,11 +227,15 @@ impl Cluster {
             )));
         }
         let nodes = file.names().len();
-        if self.has_fault_matching(|it| it == REDEPLOY_FAULT) && !file.is_compose() {
-            return Err(Failure::usage("redeploy replaces containers, so it needs a Compose file"));
+        if !file.is_compose()
+            && let Some(name) = self.find_fault_with(Property::ReplacesContainer)
+        {
+            let text = format!("{name} replaces containers, so it needs a Compose file");
+            return Err(Failure::usage(text));
         }
-        let mut simulated = SIMULATED_FAULTS.into_iter().filter(|_| !self.is_simulated);
-        if let Some(name) = simulated.find(|name| self.has_fault_matching(|it| it == *name)) {
+        if !self.is_simulated
+            && let Some(name) = self.find_fault_with(Property::NeedsVirtualTime)
+        {
             let text = format!("{name} needs servers in virtual time; add --clock virtual");
             return Err(Failure::usage(text));
         }

@@ -5,11 +5,8 @@ use squall_collections::sort;
 use squall_node::Random;
 use squall_terminal::exit::Failure;
 use squall_terminal::suggestions::unknown_name_message;
-use squall_world::faults::{self, Family, Fault, OnServers};
-use squall_world::real::{
-    COMMAND_FAULT, DISK_ERROR_FAULT, DISK_FULL_FAULT, LEADER_FAULTS_KNOB, REDEPLOY_FAULT,
-    RESET_FAULT, STALL_FAULT, STALL_SYNC_FAULT,
-};
+use squall_world::faults::{self, Family, Fault, OnServers, Property};
+use squall_world::real::{COMMAND_FAULT, LEADER_FAULTS_KNOB};
 use squall_world::{EventPlan, Plan};
 
 pub use super::exemptions::Exemptions;
@@ -18,21 +15,22 @@ pub use super::exemptions::Exemptions;
 pub const POWER: &str = "power";
 pub const TORN_WRITE: &str = "torn-write";
 pub const KILL_BETWEEN_WRITES: &str = "kill-between-writes";
-/// The faults that only servers in virtual time have.
-pub const SIMULATED_FAULTS: [&str; 6] = [
-    KILL_BETWEEN_WRITES,
-    RESET_FAULT,
-    STALL_FAULT,
-    STALL_SYNC_FAULT,
-    DISK_ERROR_FAULT,
-    DISK_FULL_FAULT,
-];
+#[deprecated = "test for `Property::NeedsVirtualTime` with `has`"]
+pub const SIMULATED_FAULTS: [&str; 6] =
+    [KILL_BETWEEN_WRITES, "reset", "stall", "stall-sync", "disk-error", "disk-full"];
 /// The suffix of a fault that is aimed at the current leader.
 pub const LEADER_SUFFIX: &str = "-leader";
 
 /// The faults for `--nemesis` that are aimed at the leader.
 const LEADER_FAULTS: [&str; 4] =
     ["partition-leader", "kill-leader", "power-leader", "pause-leader"];
+
+/// Released versions let a file define a fault with any other name, so this list cannot grow. A
+/// file's definition takes precedence over a newer built-in fault.
+const RESERVED_NAMES: &str = "bit-flip clock-skew command delay disk disk-latent disk-meta \
+    disk-misdirect disk-rot drop dup kill kill-between-writes lose-response partition \
+    partition-bridge partition-link partition-one-way partition-ring pause power reorder reset \
+    service-delay service-drop torn-write truncate";
 
 /// The faults that a file defines, each with whether it restarts its node, and whether it removes
 /// it.
@@ -44,12 +42,9 @@ impl CustomFaults {
         self.0.push((name.to_owned(), restarts, removes));
     }
 
-    /// Returns whether a name is that of a built-in fault.
+    /// Returns whether a file is forbidden to define a fault with this name.
     pub fn is_reserved(name: &str) -> bool {
-        // Released versions allowed these names, so a file's definition takes precedence.
-        let is_recent =
-            matches!(family(name), Family::Stall | Family::DiskFailure) || name == REDEPLOY_FAULT;
-        faults::find(name).is_some() && !is_recent || name == POWER || name.ends_with(LEADER_SUFFIX)
+        RESERVED_NAMES.split(' ').any(|reserved| reserved == name) || name.ends_with(LEADER_SUFFIX)
     }
 
     pub fn defines(&self, name: &str) -> bool {
@@ -125,10 +120,10 @@ impl CustomFaults {
 
     /// Completes the events that [`find_generator`] has drawn for the faults in `names`.
     pub fn fill_in_events(&self, plan: &mut Plan, names: &[String]) {
-        let has = |name: &str| names.iter().any(|fault| fault == name);
+        let is_requested = |name: &str| names.iter().any(|fault| fault == name);
         // If both are requested, power losses and plain kills alternate.
         for (nth, kill) in plan.events.iter_mut().filter(|it| it.what == "kill").enumerate() {
-            let power = has(POWER) && (!has("kill") || nth % 2 == 0);
+            let power = is_requested(POWER) && (!is_requested("kill") || nth % 2 == 0);
             kill.words.insert("power".to_owned(), power.into());
         }
         let targets: Vec<_> = plan.nodes.iter().filter(|it| plan.is_target(it)).cloned().collect();
@@ -142,7 +137,9 @@ impl CustomFaults {
             let victim =
                 || victims.iter().cycle().nth(usize::try_from(id).ok()?).map(String::as_str);
             let target = if self.is_permanent(&name) { victim() } else { drawn };
-            if let Some(node) = target.filter(|_| has_one_target(&name)).map(str::to_owned) {
+            let has_one_target = self.defines(&name)
+                || find(&name).is_none_or(|fault| fault.has(Property::HasOneTarget));
+            if let Some(node) = target.filter(|_| has_one_target).map(str::to_owned) {
                 aimed.extend(name.ends_with(LEADER_SUFFIX).then_some(id));
                 let shape =
                     self.build_event(name.trim_end_matches(LEADER_SUFFIX), &[node], &plan.nodes);
@@ -168,13 +165,27 @@ pub(crate) fn set_leader_faults(plan: &mut Plan, ids: &[u64]) {
     plan.knobs.extend((!ids.is_empty()).then(|| (LEADER_FAULTS_KNOB.to_owned(), Value::from(ids))));
 }
 
+/// Looks up a built-in fault that servers support. `power` is a `kill`.
+fn find(name: &str) -> Option<&'static Fault> {
+    let fault = faults::find(if name == POWER { "kill" } else { name })?;
+    (fault.on_servers() != OnServers::Unsupported).then_some(fault)
+}
+
+/// Returns whether the built-in fault with this name has a property.
+pub fn has(name: &str, property: Property) -> bool {
+    if name == POWER {
+        return matches!(property, Property::NeedsPowerLoss | Property::NeedsDataDirectory);
+    }
+    find(name).is_some_and(|fault| fault.has(property))
+}
+
 /// Returns the family of the fault with this name, which is not aimed at the leader.
 pub fn family(name: &str) -> Family {
-    faults::find(if name == POWER { "kill" } else { name }).map_or(Family::Command, Fault::family)
+    find(name).map_or(Family::Command, Fault::family)
 }
 
 pub fn on_servers(name: &str) -> OnServers {
-    faults::find(name).map_or(OnServers::Nodes, Fault::on_servers)
+    find(name).map_or(OnServers::Nodes, Fault::on_servers)
 }
 
 pub fn is_corruption_fault(name: &str) -> bool {
@@ -190,18 +201,9 @@ pub(crate) fn corruptible_nodes(plan: &Plan) -> Vec<String> {
     nodes
 }
 
-fn has_one_target(name: &str) -> bool {
-    name == TORN_WRITE
-        || name == REDEPLOY_FAULT
-        || SIMULATED_FAULTS.contains(&name)
-        || is_corruption_fault(name)
-        || faults::find(name).is_none()
-}
-
 /// Returns the fault that draws random events for a name. See [`CustomFaults::fill_in_events`].
 pub fn find_generator(name: &str) -> Option<&'static Fault> {
-    let name = if name == POWER { "kill" } else { name };
-    faults::find(name).or_else(|| {
+    find(name).or_else(|| {
         // The generator needs a static value. There are only a few of these in a process.
         let name = String::leak(name.to_owned());
         Some(Box::leak(Box::new(Fault { name, ..*faults::find(TORN_WRITE)? })))

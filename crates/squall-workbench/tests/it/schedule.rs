@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use squall_node::ActorId;
 use squall_workbench::Settings;
-use squall_world::faults::{FAULTS, FaultAction};
+use squall_world::faults::{FAULTS, FaultAction, Property};
 use squall_world::{EventPlan, Plan, node_id};
 
 use crate::fixture::{generate_plan, run_and_check, settings, with_faults, with_nodes};
@@ -86,7 +86,7 @@ fn every_fault_takes_effect_and_leaves_a_node_available() {
         for seed in 0..20 {
             let plan = generate_plan(&settings, seed);
             for (event, act) in events_with_actions(&plan) {
-                assert!(act.affects_any_node(), "{event:?}");
+                assert!(act.affects_any_node() || fault.has(Property::HasOwnEffect), "{event:?}");
                 let is_blackout = event.what == "kill" && event.words["kind"] == "all";
                 let is_fair = act.unavailable_nodes(plan.nodes.len()).len() < plan.nodes.len();
                 assert!(is_fair || is_blackout && event.for_us <= 400_000, "{event:?}");

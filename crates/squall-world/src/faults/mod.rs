@@ -2,7 +2,8 @@
 //!
 //! Each kind of fault is one [`Fault`] and one row in `table.rs`. It draws its events when the plan
 //! is generated, and translates each plan event into a [`FaultAction`] when the run starts. The
-//! engine sees only those actions, and applies them at its hooks.
+//! engine sees only those actions, and applies them at its hooks. `CONTRIBUTING.md` walks through
+//! a new fault.
 
 mod clock;
 mod disk;
@@ -17,7 +18,7 @@ mod table;
 mod torn_write;
 
 pub use self::clock::Skew;
-pub use self::table::{FAULTS, Family, HuntedOn, OnServers, all};
+pub use self::table::{FAULTS, Family, HuntedOn, OnServers, Property, all};
 
 use crate::plan::TIME_MAX_US;
 use serde_json::Value;
@@ -46,14 +47,17 @@ pub struct Fault {
     pub words: &'static [&'static str],
     /// Draws the parameters of one plan event. `nodes` lists the node names in order.
     pub draw: fn(&mut Random, nodes: &[String]) -> Value,
-    /// Parses the parameters of a plan event into an [`FaultAction`].
+    /// Parses the parameters of a plan event into a [`FaultAction`].
     pub load: fn(&Value, ActorLookup<'_>) -> Result<FaultAction, String>,
     /// Describes the start of an event for the history: a keyword or, for some faults, a map.
     pub kind: fn(&Value) -> String,
 }
 
-/// An action that the engine can apply to a run. Each act lasts from the start of its event to the
-/// end.
+/// An action that the engine can apply to a run. Each action lasts from the start of its event to
+/// the end.
+///
+/// Released programs match on every variant, so none can be added. A fault with another effect has
+/// a [`Property`] that the engine tests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FaultAction {
     /// Messages on these directed links are dropped when they are due for delivery.
@@ -227,6 +231,11 @@ fn resolve_actors(value: &Value, of: ActorLookup<'_>) -> Result<Vec<ActorId>, St
         of(name).ok_or_else(|| format!("there is no node {name}"))
     };
     names.iter().map(actor).collect()
+}
+
+/// Loads a fault with [`Property::HasOwnEffect`]: the action names its `nodes`, and does nothing.
+fn load_no_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
+    Ok(FaultAction::Skew { nodes: resolve_actors(&words["nodes"], of)?, skew: Skew::default() })
 }
 
 /// Parses a `[min, max]` pair in µs and converts it to ns.

@@ -80,14 +80,6 @@ pub(super) const SERVICE_DROP: Fault = Fault {
     ..DROP
 };
 
-impl Fault {
-    /// Returns `true` if the fault affects the messages of services, and none between nodes.
-    #[must_use]
-    pub fn affects_services(&self) -> bool {
-        [SERVICE_DELAY.name, SERVICE_DROP.name].contains(&self.name)
-    }
-}
-
 const ALL_PPM: u64 = 1_000_000;
 
 /// The defaults shared by all these faults.

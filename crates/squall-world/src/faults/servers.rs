@@ -4,7 +4,7 @@
 use serde_json::Value;
 
 use super::torn_write::TORN_WRITE;
-use super::{ActorLookup, Fault, FaultAction, Skew, resolve_actors};
+use super::{ActorLookup, Fault, FaultAction, load_no_action, resolve_actors};
 use crate::real::{
     BIT_FLIP_FAULT, COMMAND_FAULT, DISK_ERROR_FAULT, DISK_FULL_FAULT, LOSE_RESPONSE_FAULT,
     REDEPLOY_FAULT, RESET_FAULT, STALL_FAULT, STALL_POINTS, STALL_SYNC_FAULT, TRUNCATE_FAULT,
@@ -38,10 +38,7 @@ pub(super) const LOSE_RESPONSE: Fault = Fault {
     help: "discards responses that servers have sent to their clients",
     ops: ("start-lose-response", "stop-lose-response"),
     ended: "network-healed",
-    // The World itself has nothing to do.
-    load: |words, of| {
-        Ok(FaultAction::Skew { nodes: resolve_actors(&words["nodes"], of)?, skew: Skew::default() })
-    },
+    load: load_no_action,
     kind: |_| LOSE_RESPONSE_FAULT.to_owned(),
     ..CORRUPTION_DEFAULTS
 };
@@ -75,7 +72,7 @@ pub(super) const STALL: Fault = Fault {
         _ if !words["call"].is_null() && !words["call"].is_string() => {
             Err(format!("\"call\" must be a string such as \"GET stock\", not {}", words["call"]))
         }
-        _ => (LOSE_RESPONSE.load)(words, of),
+        _ => load_no_action(words, of),
     },
     kind: |_| STALL_FAULT.to_owned(),
     ..LOSE_RESPONSE
@@ -126,7 +123,6 @@ fn parse_command_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultActio
             Err("a command needs the \"name\" that it has in the cluster file".to_owned())
         }
         (true, true) => Ok(FaultAction::Down { nodes, power: false }),
-        // The World itself has nothing to do.
-        (true, false) => Ok(FaultAction::Skew { nodes, skew: Skew::default() }),
+        (true, false) => load_no_action(words, of),
     }
 }

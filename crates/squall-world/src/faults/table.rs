@@ -1,5 +1,15 @@
 //! The table of all faults, with the properties on which other code bases its decisions.
+//!
+//! Code that treats some faults differently should test a [`Family`] or a [`Property`], not a name.
 
+use self::HuntedOn::{
+    AnyNode, BuiltInNodes, DurableNodes, DurablePrograms, Request, ServiceClients,
+};
+use self::OnServers::{Duration, Link, Nodes, Offset, Percent, RandomOnly, Sides, Unsupported};
+use self::Property::{
+    AffectsServices, HasOneTarget, HasOwnEffect, NeedsDataDirectory, NeedsFileHooks,
+    NeedsPowerLoss, NeedsVirtualTime, ReplacesContainer, TearsWrites,
+};
 use super::{
     Fault, clock, disk, kill, network, partition, partition_one_way, partition_shapes, pause,
     servers, torn_write,
@@ -79,87 +89,173 @@ pub enum OnServers {
     Offset,
 }
 
-type Row = (Fault, Family, HuntedOn, OnServers);
+/// A behavior or a requirement that only some faults have.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Property {
+    /// It affects the messages of services, and none between nodes.
+    AffectsServices,
+    /// It waits for a write, and leaves it incomplete.
+    TearsWrites,
+    /// It needs programs to report their file operations.
+    NeedsFileHooks,
+    /// Its [`FaultAction`](super::FaultAction) may do nothing, because other code applies its
+    /// effect. It still counts as in force.
+    HasOwnEffect,
+    /// On servers, each random event has a single target.
+    HasOneTarget,
+    /// Servers must run in virtual time.
+    NeedsVirtualTime,
+    /// The servers' disks must be able to lose unsynced writes.
+    NeedsPowerLoss,
+    /// It tests nothing unless a server has a data directory.
+    NeedsDataDirectory,
+    /// It replaces the container of a Compose service, after a grace period.
+    ReplacesContainer,
+}
 
-/// Every fault. Seeds and released programs depend on the order, so add a simulated fault after
-/// the last one.
-const TABLE: &[Row] = {
-    use HuntedOn::{AnyNode, BuiltInNodes, DurableNodes, DurablePrograms, Request};
-    use OnServers::{Duration, Link, Nodes, Offset, Percent, RandomOnly, Sides, Unsupported};
-    &[
-        (partition::PARTITION, Family::Partition, AnyNode, Sides),
-        (partition_one_way::PARTITION_ONE_WAY, Family::Partition, AnyNode, Sides),
-        (partition_shapes::PARTITION_RING, Family::Partition, AnyNode, RandomOnly),
-        (partition_shapes::PARTITION_BRIDGE, Family::Partition, AnyNode, RandomOnly),
-        (kill::KILL, Family::Crash, DurableNodes, Nodes),
-        (pause::PAUSE, Family::Pause, AnyNode, Nodes),
-        (network::DROP, Family::Loss, AnyNode, Percent),
-        (network::DUP, Family::Duplication, AnyNode, RandomOnly),
-        (network::DELAY, Family::Delay, AnyNode, Duration),
-        (network::REORDER, Family::Delay, AnyNode, RandomOnly),
-        (clock::CLOCK_SKEW, Family::ClockSkew, BuiltInNodes, Offset),
-        (disk::DISK, Family::Disk, BuiltInNodes, Unsupported),
-        (disk::DISK_LATENT, Family::Disk, Request, Unsupported),
-        (disk::DISK_ROT, Family::Disk, Request, Unsupported),
-        (disk::DISK_MISDIRECT, Family::Disk, Request, Unsupported),
-        (disk::DISK_META, Family::Disk, Request, Unsupported),
-        (torn_write::TORN_WRITE, Family::Crash, DurablePrograms, Nodes),
-        (partition_shapes::PARTITION_LINK, Family::Partition, AnyNode, Link),
-        (torn_write::KILL_BETWEEN_WRITES, Family::Crash, DurablePrograms, Nodes),
-        (network::SERVICE_DELAY, Family::Delay, HuntedOn::ServiceClients, Unsupported),
-        (network::SERVICE_DROP, Family::Loss, Request, Unsupported),
-        // The last `SERVER_ONLY_COUNT` faults need real servers.
-        (servers::BIT_FLIP, Family::Corruption, Request, Nodes),
-        (servers::TRUNCATE, Family::Corruption, Request, Nodes),
-        (servers::LOSE_RESPONSE, Family::LostResponse, Request, Nodes),
-        (servers::RESET, Family::Reset, Request, Nodes),
-        (servers::STALL, Family::Stall, Request, Nodes),
-        (servers::STALL_SYNC, Family::Stall, Request, Nodes),
-        (servers::DISK_ERROR, Family::DiskFailure, Request, Nodes),
-        (servers::DISK_FULL, Family::DiskFailure, Request, Nodes),
-        (servers::REDEPLOY, Family::Crash, Request, Nodes),
-        (servers::COMMAND, Family::Command, Request, Nodes),
-    ]
-};
-const SERVER_ONLY_COUNT: usize = 10;
+struct Row {
+    fault: Fault,
+    family: Family,
+    hunted_on: HuntedOn,
+    on_servers: OnServers,
+    properties: &'static [Property],
+}
+
+const fn row(fault: Fault, family: Family, hunted_on: HuntedOn, on_servers: OnServers) -> Row {
+    Row { fault, family, hunted_on, on_servers, properties: &[] }
+}
+
+impl Row {
+    const fn with(self, properties: &'static [Property]) -> Self {
+        Self { properties, ..self }
+    }
+}
+
+/// The faults for nodes. Seeds and released programs depend on the order, so add a row at the end.
+/// Any [`HuntedOn`] but `Request` changes the runs of existing hunts, including the lessons'.
+#[rustfmt::skip]
+const NODE_ROWS: &[Row] = &[
+    row(partition::PARTITION, Family::Partition, AnyNode, Sides),
+    row(partition_one_way::PARTITION_ONE_WAY, Family::Partition, AnyNode, Sides),
+    row(partition_shapes::PARTITION_RING, Family::Partition, AnyNode, RandomOnly),
+    row(partition_shapes::PARTITION_BRIDGE, Family::Partition, AnyNode, RandomOnly),
+    row(kill::KILL, Family::Crash, DurableNodes, Nodes),
+    row(pause::PAUSE, Family::Pause, AnyNode, Nodes),
+    row(network::DROP, Family::Loss, AnyNode, Percent),
+    row(network::DUP, Family::Duplication, AnyNode, RandomOnly),
+    row(network::DELAY, Family::Delay, AnyNode, Duration),
+    row(network::REORDER, Family::Delay, AnyNode, RandomOnly),
+    row(clock::CLOCK_SKEW, Family::ClockSkew, BuiltInNodes, Offset),
+    row(disk::DISK, Family::Disk, BuiltInNodes, Unsupported),
+    row(disk::DISK_LATENT, Family::Disk, Request, Unsupported),
+    row(disk::DISK_ROT, Family::Disk, Request, Unsupported),
+    row(disk::DISK_MISDIRECT, Family::Disk, Request, Unsupported),
+    row(disk::DISK_META, Family::Disk, Request, Unsupported),
+    row(torn_write::TORN_WRITE, Family::Crash, DurablePrograms, Nodes)
+        .with(&[TearsWrites, HasOneTarget, NeedsPowerLoss, NeedsDataDirectory]),
+    row(partition_shapes::PARTITION_LINK, Family::Partition, AnyNode, Link),
+    row(torn_write::KILL_BETWEEN_WRITES, Family::Crash, DurablePrograms, Nodes)
+        .with(&[NeedsFileHooks, HasOneTarget, NeedsVirtualTime, NeedsDataDirectory]),
+    row(network::SERVICE_DELAY, Family::Delay, ServiceClients, Unsupported)
+        .with(&[AffectsServices]),
+    row(network::SERVICE_DROP, Family::Loss, Request, Unsupported).with(&[AffectsServices]),
+];
+
+/// The faults that only real servers have.
+#[rustfmt::skip]
+const SERVER_ROWS: &[Row] = &[
+    row(servers::BIT_FLIP, Family::Corruption, Request, Nodes).with(&[HasOneTarget]),
+    row(servers::TRUNCATE, Family::Corruption, Request, Nodes).with(&[HasOneTarget]),
+    row(servers::LOSE_RESPONSE, Family::LostResponse, Request, Nodes).with(&[HasOwnEffect]),
+    row(servers::RESET, Family::Reset, Request, Nodes)
+        .with(&[HasOwnEffect, HasOneTarget, NeedsVirtualTime]),
+    row(servers::STALL, Family::Stall, Request, Nodes)
+        .with(&[HasOwnEffect, HasOneTarget, NeedsVirtualTime]),
+    row(servers::STALL_SYNC, Family::Stall, Request, Nodes)
+        .with(&[HasOwnEffect, HasOneTarget, NeedsVirtualTime, NeedsDataDirectory]),
+    row(servers::DISK_ERROR, Family::DiskFailure, Request, Nodes)
+        .with(&[HasOneTarget, NeedsVirtualTime, NeedsPowerLoss, NeedsDataDirectory]),
+    row(servers::DISK_FULL, Family::DiskFailure, Request, Nodes)
+        .with(&[HasOneTarget, NeedsVirtualTime, NeedsDataDirectory]),
+    row(servers::REDEPLOY, Family::Crash, Request, Nodes).with(&[HasOneTarget, ReplacesContainer]),
+    COMMAND_ROW,
+];
+const COMMAND_ROW: Row =
+    row(servers::COMMAND, Family::Command, Request, Nodes).with(&[HasOwnEffect]);
 
 /// Every kind of fault that can be simulated.
 pub const FAULTS: &[Fault] = &{
-    let (mut faults, mut at) = ([TABLE[0].0; TABLE.len() - SERVER_ONLY_COUNT], 0);
-    while at < faults.len() {
-        faults[at] = TABLE[at].0;
-        at += 1;
+    let mut faults = [NODE_ROWS[0].fault; NODE_ROWS.len()];
+    let mut index = 0;
+    while index < faults.len() {
+        faults[index] = NODE_ROWS[index].fault;
+        index += 1;
     }
     faults
 };
 
 /// Returns every kind of fault, including those that only real servers have.
 pub fn all() -> impl Iterator<Item = &'static Fault> {
-    TABLE.iter().map(|row| &row.0)
+    rows().map(|row| &row.fault)
+}
+
+fn rows() -> impl Iterator<Item = &'static Row> {
+    NODE_ROWS.iter().chain(SERVER_ROWS)
 }
 
 impl Fault {
     /// Returns the fault's row. A fault that is not in the table counts as a command.
     fn row(&self) -> &'static Row {
-        TABLE.iter().find(|row| row.0.name == self.name).unwrap_or(&TABLE[TABLE.len() - 1])
+        rows().find(|row| row.fault.name == self.name).unwrap_or(&COMMAND_ROW)
     }
 
     /// Returns the fault's kind of effect.
     #[must_use]
     pub fn family(&self) -> Family {
-        self.row().1
+        self.row().family
     }
 
     /// Returns the nodes on which a hunt injects the fault by default.
     #[must_use]
     pub fn hunted_on(&self) -> HuntedOn {
-        self.row().2
+        self.row().hunted_on
     }
 
     /// Returns how the fault is applied to real servers.
     #[must_use]
     pub fn on_servers(&self) -> OnServers {
-        self.row().3
+        self.row().on_servers
+    }
+
+    /// Returns `true` if the fault's row lists this property.
+    #[must_use]
+    pub fn has(&self, property: Property) -> bool {
+        self.row().properties.contains(&property)
+    }
+
+    /// Returns `true` if the fault affects the messages of services, and none between nodes.
+    #[must_use]
+    pub fn affects_services(&self) -> bool {
+        self.has(AffectsServices)
+    }
+
+    /// Returns `true` if events of this fault wait for a write and leave it incomplete.
+    #[must_use]
+    pub fn tears_writes(&self) -> bool {
+        self.has(TearsWrites)
+    }
+
+    /// Returns `true` if the fault needs programs to report their file operations.
+    #[must_use]
+    pub fn needs_file_hooks(&self) -> bool {
+        self.has(NeedsFileHooks)
+    }
+
+    /// Returns `true` if events of this fault wait until their node writes.
+    #[must_use]
+    pub fn waits_for_write(&self) -> bool {
+        self.tears_writes() || self.needs_file_hooks()
     }
 
     /// Returns `true` if the fault reorders or repeats messages, which TCP never does.

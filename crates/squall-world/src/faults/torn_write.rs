@@ -64,23 +64,3 @@ pub(super) const KILL_BETWEEN_WRITES: Fault = Fault {
 fn draw_one(random: &mut Random, nodes: &[String]) -> Value {
     shuffled(random, nodes).into_iter().take(1).collect()
 }
-
-impl Fault {
-    /// Returns `true` if events of this fault wait for a write and leave it incomplete.
-    #[must_use]
-    pub fn tears_writes(&self) -> bool {
-        self.name == TORN_WRITE.name
-    }
-
-    /// Returns `true` if the fault needs programs to report their file operations.
-    #[must_use]
-    pub fn needs_file_hooks(&self) -> bool {
-        self.name == KILL_BETWEEN_WRITES.name
-    }
-
-    /// Returns `true` if events of this fault wait until their node writes.
-    #[must_use]
-    pub fn waits_for_write(&self) -> bool {
-        self.tears_writes() || self.needs_file_hooks()
-    }
-}

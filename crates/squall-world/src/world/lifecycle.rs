@@ -9,7 +9,7 @@ use super::{
     DOMAIN_FAULT, DOMAIN_POWER, DOMAIN_START, Event, HistoryRecord, LifecycleTransition,
     RecordKind, State, World,
 };
-use crate::faults::{FaultAction, Skew};
+use crate::faults::{FaultAction, Property, Skew};
 use crate::host::{LifecycleChange, Notice};
 use crate::plan::StartCondition;
 
@@ -193,8 +193,10 @@ impl World {
         self.triggers.disarm_fault(fault);
         self.prepare_real_network_fault(fault);
         self.faults[fault].is_active = true;
+        let has_own_effect =
+            self.plan.events[fault].fault().is_some_and(|kind| kind.has(Property::HasOwnEffect));
         self.faults[fault].has_affected_node =
-            self.affects_any_node(&self.faults[fault].act) || self.is_applied_elsewhere(fault);
+            has_own_effect || self.affects_any_node(&self.faults[fault].act);
         let e = self.trace_fault(fault, true, cause);
         if self.begin_real_network_fault(fault) {
             return;

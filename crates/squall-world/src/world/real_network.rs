@@ -3,10 +3,7 @@
 use super::{End, PlannedFault, RecordKind, World};
 use crate::faults::FaultAction;
 use crate::node_id;
-use crate::real::{
-    Advance, COMMAND_FAULT, LOSE_RESPONSE_FAULT, RESET_FAULT, RealNetwork, STALL_FAULT,
-    STALL_SYNC_FAULT,
-};
+use crate::real::{Advance, RealNetwork};
 
 impl World {
     /// Declares the nodes to be real servers on this network.
@@ -63,12 +60,6 @@ impl World {
             self.faults[fault] = planned;
         }
         network.notify_fault(aimed.as_ref().unwrap_or(event), true);
-    }
-
-    /// Returns whether a fault is in force although its act does nothing.
-    pub(super) fn is_applied_elsewhere(&self, fault: usize) -> bool {
-        [COMMAND_FAULT, LOSE_RESPONSE_FAULT, RESET_FAULT, STALL_FAULT, STALL_SYNC_FAULT]
-            .contains(&&*self.plan.events[fault].what)
     }
 
     /// Starts a fault on the real network. Returns `false` if the fault does not apply to one.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use serde_json::Value;
 use squall_node::{ActorId, Random};
-use squall_world::faults::{FaultAction, find};
+use squall_world::faults::{FAULTS, FaultAction, all, find};
 
 fn node_names(count: usize) -> Vec<String> {
     (0..count).map(|n| format!("n{n}")).collect()
@@ -168,5 +168,46 @@ fn kinds_are_drawn_about_equally_often() {
             counts.values().all(|n| n.abs_diff(expected) < expected / 5),
             "{fault}: {counts:?}"
         );
+    }
+}
+
+#[test]
+fn every_fault_has_its_own_name_and_declares_the_keys_that_it_draws() {
+    let names: BTreeSet<_> = all().map(|fault| fault.name).collect();
+    assert_eq!(names.len(), all().count());
+
+    for fault in FAULTS {
+        for key in 0..50 {
+            let (words, _) = draw_fault(fault.name, 5, key);
+            for word in words.as_object().unwrap().keys() {
+                assert!(fault.words.contains(&word.as_str()), "{} draws {word}", fault.name);
+            }
+        }
+    }
+}
+
+/// The checkers pair these names to learn when a fault was in force.
+#[test]
+fn every_fault_ends_with_an_operation_that_matches_its_start() {
+    let irregular = [("kill", "start"), ("pause", "resume"), ("skew-clocks", "reset-clocks")];
+    for fault in all().filter(|fault| !irregular.contains(&fault.ops)) {
+        let (start, stop) = fault.ops;
+        let expected = start.strip_prefix("start-").map(|name| format!("stop-{name}"));
+        assert_eq!(Some(stop), expected.as_deref(), "{}: use start-NAME and stop-NAME", fault.name);
+    }
+}
+
+#[test]
+fn every_fault_for_nodes_is_in_the_manual() {
+    for page in ["reference.md", "plan.md"] {
+        let path = format!("{}/../../docs/{page}", env!("CARGO_MANIFEST_DIR"));
+        let text = std::fs::read_to_string(path).unwrap();
+        for fault in FAULTS {
+            assert!(
+                text.contains(&format!("`{}`", fault.name)),
+                "docs/{page} lacks {}",
+                fault.name
+            );
+        }
     }
 }

@@ -1,8 +1,7 @@
 //! The phases of a run, from `init` to the last operation.
 
 use squall_node::{ActorId, Duration, Instant, Lineage, Moment, draw_key, to_json_string};
-use squall_world::faults::{Family, Fault};
-use squall_world::real::REDEPLOY_FAULT;
+use squall_world::faults::{Family, Fault, Property};
 use squall_world::{Finding, Output, Outputs, Phase as Told};
 
 use super::final_retries::RetryDecision;
@@ -57,7 +56,7 @@ impl Clients {
     }
 
     fn has_redeploys(&self) -> bool {
-        self.plan.events.iter().any(|event| event.what == REDEPLOY_FAULT)
+        self.plan.faults().any(|fault| fault.has(Property::ReplacesContainer))
     }
 
     /// Sends the workload's setup request to every node. Called once all have responded to `init`.

@@ -1,13 +1,13 @@
 //! The arrangements of faults within an episode.
 
 use serde_json::json;
-use squall_world::faults::Family;
-use squall_world::real::{REDEPLOY_FAULT, STALL_FAULT, STALL_SYNC_FAULT};
+use squall_world::faults::{Family, Property};
+use squall_world::real::{STALL_FAULT, STALL_SYNC_FAULT};
 use squall_world::variations::{Signal, Variation};
 
 use super::episode::{Episode, MS};
 use super::load::LEADING_REQUESTS;
-use crate::plan::server_faults::{KILL_BETWEEN_WRITES, LEADER_SUFFIX, POWER, family};
+use crate::plan::server_faults::{KILL_BETWEEN_WRITES, LEADER_SUFFIX, POWER, family, has};
 use crate::search::by_share;
 
 /// A fault of this length outlasts most election timeouts.
@@ -89,7 +89,7 @@ impl<'h> Episode<'h> {
     /// Adds a fault in the shape that most often exposes a bug: a crash of all nodes, or an outage
     /// of the leader or of a dependency that outlasts a failover.
     pub(super) fn opening_fault(&mut self, name: &str) {
-        if name == REDEPLOY_FAULT {
+        if has(name, Property::ReplacesContainer) {
             return self.rollout();
         }
         let has_no_failover = name == STALL_FAULT && self.plan.nodes.len() == 1;
