@@ -8,38 +8,10 @@ use std::path::Path;
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde_json::Value;
-use squall_terminal::secrets::register_value;
+use squall_terminal::secrets::{is_secret_variable, register_value};
 
 use super::{ClusterFile, read_text};
 
-/// A name is secret if one of its words ends with one of these.
-const SECRET_ENDINGS: &[&str] = &[
-    "apikey",
-    "credential",
-    "credentials",
-    "masterauth",
-    "passphrase",
-    "passwd",
-    "password",
-    "requirepass",
-    "secret",
-    "token",
-];
-/// A name is also secret if its last word is one of these.
-const SECRET_WORDS: &[&str] = &["auth", "cookie", "jwt", "pass", "pepper", "pw", "pwd", "salt"];
-/// Without one of these words, a short key is probably that of a queue or a cache.
-const KEY_PURPOSES: &[&str] = &[
-    "access",
-    "api",
-    "auth",
-    "encryption",
-    "hmac",
-    "jwt",
-    "license",
-    "master",
-    "private",
-    "signing",
-];
 const RANDOM_KEY_CHARS_MIN: usize = 16;
 /// The last words of settings that only describe a secret, such as `TOKEN_TTL`.
 const SETTINGS: &[&str] = &[
@@ -178,13 +150,13 @@ fn is_secret(name: &str, value: &str) -> bool {
     let name = name.to_lowercase();
     let words =
         Vec::from_iter(name.split(|it: char| !it.is_alphabetic()).filter(|it| !it.is_empty()));
-    let Some(last) = words.last().filter(|it| !SETTINGS.contains(it)) else { return false };
+    if words.last().is_none_or(|last| SETTINGS.contains(last)) {
+        return false;
+    }
 
     let looks_random = value.len() >= RANDOM_KEY_CHARS_MIN && value.contains(char::is_numeric);
-    let has_secret_name = SECRET_WORDS.contains(last)
-        || words.iter().any(|word| SECRET_ENDINGS.iter().any(|it| word.ends_with(it)))
-        || *last == "key" && (looks_random || words.iter().any(|it| KEY_PURPOSES.contains(it)));
-    has_secret_name && !(value.starts_with('/') && Path::new(value).exists())
+    is_secret_variable(&words, looks_random)
+        && !(value.starts_with('/') && Path::new(value).exists())
 }
 
 fn to_text(value: &Value) -> String {

@@ -9,13 +9,14 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use squall_node::{hash_bytes, mix};
+use squall_terminal::secrets::mentions_secret;
 use squall_workbench::CheckedRun;
 use squall_world::Plan;
 use squall_world::real::CLUSTER;
 
 use super::environment::ENVIRONMENT_KNOB;
 use super::project::Project;
-use super::secrets::{may_be_secret, mentions_secret};
+use super::secrets::may_be_secret;
 
 pub(crate) const RECORDING_KNOB: &str = "recording";
 /// The limit on the recorded files. Programs and the project's own files come first.

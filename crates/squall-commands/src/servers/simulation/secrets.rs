@@ -2,13 +2,8 @@
 //!
 //! A secret can have any name, so a value is recorded only if it also looks harmless.
 
-/// Parts of names and values that suggest a secret.
-const SECRET_PARTS: [&str; 20] = [
-    "auth", "bearer", "cert", "cookie", "cred", "crypt", "dsn", "hook", "jwt", "key", "licen",
-    "mnemonic", "pass", "pepper", "private", "pwd", "salt", "secret", "session", "token",
-];
-/// Short terms that suggest a secret only when they match a whole word.
-const SECRET_WORDS: [&str; 8] = ["code", "login", "otp", "pat", "pin", "psk", "pw", "sig"];
+use squall_terminal::secrets::{mentions_password, mentions_secret};
+
 /// Words that make a name that of a setting.
 const SETTING_WORDS: [&str; 11] =
     ["COUNT", "LIMIT", "MAX", "MIN", "MODE", "MS", "PREFIX", "SIZE", "TIMEOUT", "TTL", "TYPE"];
@@ -25,22 +20,11 @@ fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty())
 }
 
-pub(super) fn mentions_secret(text: &str) -> bool {
-    let text = text.to_lowercase();
-    SECRET_PARTS.iter().any(|part| text.contains(part))
-        || words(&text).any(|word| SECRET_WORDS.contains(&word))
-}
-
-fn is_password(text: &str) -> bool {
-    let text = text.to_lowercase();
-    ["secret", "passw", "passphrase"].iter().any(|part| text.contains(part))
-}
-
 /// `API_KEY` holds a secret, but `KEY_PREFIX`, `MAX_KEYS=100` and `USE_AUTH=true` are settings.
 fn has_secret_name(name: &str, value: &str) -> bool {
     let is_switch = ["true", "false", "on", "off", "yes", "no"].contains(&value);
     let is_setting = words(name).any(|word| SETTING_WORDS.contains(&word));
-    is_password(name) || mentions_secret(name) && !is_setting && !is_switch && value.len() > 1
+    mentions_password(name) || mentions_secret(name) && !is_setting && !is_switch && value.len() > 1
 }
 
 fn is_plain_word(word: &str) -> bool {
@@ -69,7 +53,7 @@ pub(super) fn may_be_secret(name: &str, value: &str) -> bool {
     }
     // `fresh-key` is harmless, but `key=fresh` is not.
     let is_labeled =
-        value.contains(['=', ':', ' ']) && mentions_secret(value) || is_password(value);
+        value.contains(['=', ':', ' ']) && mentions_secret(value) || mentions_password(value);
     let is_login = value.split_once(':').is_some_and(|it| it.1.starts_with(char::is_alphabetic))
         && !value.starts_with('-');
     if has_secret_name(name, value)
