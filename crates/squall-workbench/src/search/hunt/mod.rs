@@ -21,6 +21,7 @@ mod caveats;
 mod director;
 mod durability;
 mod guide;
+mod odds;
 mod plans;
 mod real_time;
 mod runs;

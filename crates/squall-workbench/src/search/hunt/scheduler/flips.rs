@@ -15,6 +15,7 @@ use super::super::scope::RunScope;
 use super::late::LatePolicy;
 use super::load::{FIRST_KEY, Load, has_registers};
 use super::{INPUTS_PER_REQUEST_MAX, Reflexes, interrupt_write, random_node};
+use crate::search::hunt::odds;
 
 /// Maximum time to wait for the majority to send something, in ns.
 const SILENCE_NS_MAX: u64 = 2_000_000_000;
@@ -288,7 +289,7 @@ impl Scheduler<'_, '_> {
         }
         for reflex in reflexes {
             match reflex {
-                _ if !self.draw_fault_chance(60 * rarity / 100) => {}
+                _ if !self.draw_fault_chance(odds::OFTEN * rarity / 100) => {}
                 Reaction::Write => self.send_write(turn.node),
                 Reaction::Read => self.send_read(turn.node),
                 Reaction::DeliverLate => self.deliver_late(turn.node, None),
@@ -324,7 +325,7 @@ impl Scheduler<'_, '_> {
         if self.draw_fault_chance(self.swarm.restart_pivot) {
             // Without a quorum to fall back on, a node's own last step matters as much.
             let is_own = !self.scope.allows("partition")
-                || (!self.load.is_keyed && self.draw_fault_chance(50));
+                || (!self.load.is_keyed && self.draw_fault_chance(odds::EVEN));
             self.restart(if is_own { node } else { pivot });
         }
         if self.draw_fault_chance(self.swarm.read_after_flip) {

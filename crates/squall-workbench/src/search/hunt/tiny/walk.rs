@@ -15,6 +15,10 @@ use super::super::plans::pick;
 use super::super::scope::RunScope;
 use super::requests::Requests;
 use super::stepper::Stepper;
+use crate::search::hunt::odds;
+
+// The probability that is not on the scale of `odds`.
+const PAUSE_ALL_PERCENT: u64 = 25;
 
 const MS: u64 = 1_000_000;
 /// The numbers of deliveries and other choices in a walk, before its reads.
@@ -100,7 +104,7 @@ pub(super) fn run(stepper: &mut Stepper<'_, '_>, scope: &RunScope<'_>, mut rando
     };
 
     walk.settle();
-    if !only_reads && walk.chance(60) {
+    if !only_reads && walk.chance(odds::OFTEN) {
         walk.warm_up();
     }
     while walk.steps_left > 0
@@ -184,7 +188,7 @@ impl Walk<'_, '_, '_> {
     }
 
     fn send_request(&mut self) {
-        let leader = self.last_timer.filter(|_| self.chance(50));
+        let leader = self.last_timer.filter(|_| self.chance(odds::EVEN));
         let node = leader.unwrap_or_else(|| self.draw_running_node());
         self.resume(node);
         let request = self.requests.draw(node, &mut self.random);
@@ -221,7 +225,7 @@ impl Walk<'_, '_, '_> {
     /// Lets time pass until a timer makes a node other than `ignored` send something.
     fn await_timer(&mut self, ignored: Option<usize>) {
         // Its heartbeats would otherwise fill the run.
-        if ignored.is_some() && self.scope.allows("pause") && self.chance(50) {
+        if ignored.is_some() && self.scope.allows("pause") && self.chance(odds::EVEN) {
             self.stepper.pause(ignored);
         }
 
@@ -300,19 +304,19 @@ impl Walk<'_, '_, '_> {
         self.follows = 100;
         self.spreads = pick(&mut self.random, &[0, 100]);
         self.steps_left = LENGTHS[LENGTHS.len() - 1];
-        if self.allows(Restart) && self.chance(20) {
+        if self.allows(Restart) && self.chance(odds::SELDOM) {
             let node = self.draw_running_node();
             self.restart(node);
             self.settle();
         }
 
-        if self.allows(PauseAll) && self.chance(25) {
+        if self.allows(PauseAll) && self.chance(PAUSE_ALL_PERCENT) {
             self.pause_all();
             self.settle();
         }
 
         let suspect = self.last_timer.unwrap_or_else(|| self.draw_running_node());
-        self.excluded = self.chance(50).then_some(suspect);
+        self.excluded = self.chance(odds::EVEN).then_some(suspect);
         if self.stepper.paused != self.excluded {
             self.stepper.pause(None);
             self.settle();
@@ -349,7 +353,7 @@ impl Walk<'_, '_, '_> {
     }
 
     fn restart(&mut self, node: usize) {
-        let loses_power = !self.scope.hunt.settings.has_program() && self.chance(75);
+        let loses_power = !self.scope.hunt.settings.has_program() && self.chance(odds::POWER_LOSS);
         self.stepper.restart(node, loses_power);
         self.note_change(node);
     }

@@ -7,6 +7,10 @@ use super::super::interrupt_write;
 use super::super::late::LatePolicy;
 use super::swarm::Reaction;
 use super::{MS, Scheduler};
+use crate::search::hunt::odds;
+
+// The probability that is not on the scale of `odds`.
+const UNSENT_WRITES_PERCENT: u64 = 40;
 
 const OUTAGES: &[&str] =
     &["partition", "partition", "partition-link", "partition-one-way", "pause", "kill"];
@@ -59,7 +63,9 @@ impl Scheduler<'_, '_> {
         }
         if self.outage.is_none() && self.draw_fault(self.swarm.outage) {
             let node = self.choose_victim();
-            if self.start_outage(node, None, OUTAGES) == Some("partition") && self.chance(40) {
+            if self.start_outage(node, None, OUTAGES) == Some("partition")
+                && self.chance(UNSENT_WRITES_PERCENT)
+            {
                 self.stop_with_unsent_writes(node);
             }
         }
@@ -71,7 +77,7 @@ impl Scheduler<'_, '_> {
             let node = self.choose_victim();
             let is_armed = interrupt_write(self.director, self.scope, node, &mut self.random);
             // Many of these faults never find a suitable step.
-            if is_armed && self.chance(50) {
+            if is_armed && self.chance(odds::EVEN) {
                 self.count_fault();
             }
         }
@@ -104,7 +110,7 @@ impl Scheduler<'_, '_> {
                 }
                 (Reaction::Outage, _) if self.outage.is_none() => {
                     let recipient = message.map(|it| self.director.messages[it].to);
-                    match recipient.filter(|_| self.chance(50)) {
+                    match recipient.filter(|_| self.chance(odds::EVEN)) {
                         Some(recipient) => self.start_outage(recipient, None, REQUESTER_OUTAGES),
                         None => self.start_outage(turn.node, recipient, OUTAGES),
                     };
@@ -141,7 +147,7 @@ impl Scheduler<'_, '_> {
             self.suspect = Some(node);
             if self.chance(self.swarm.late_to_victim) {
                 // The node may have forgotten the messages that it sent, or those that it received.
-                let recipient = self.chance(60).then_some(node);
+                let recipient = self.chance(odds::OFTEN).then_some(node);
                 self.deliver_old_messages(recipient, 3);
             }
         }
@@ -173,7 +179,7 @@ impl Scheduler<'_, '_> {
     }
 
     pub(super) fn restart_for_read_back(&mut self) {
-        let everyone = self.chance(60);
+        let everyone = self.chance(odds::OFTEN);
         for node in 0..self.director.cluster_size() {
             if everyone || node == self.victim {
                 self.restart(node);
@@ -214,7 +220,7 @@ impl Scheduler<'_, '_> {
         let kinds: Vec<&str> = kinds.iter().copied().filter(|it| self.scope.allows(it)).collect();
         let peer = peer.filter(|peer| *peer != node).or_else(|| self.random.pick(&others).copied());
         let (kind, peer) = (*self.random.pick(&kinds)?, peer?);
-        let (from, to) = if self.chance(50) { (node, peer) } else { (peer, node) };
+        let (from, to) = if self.chance(odds::EVEN) { (node, peer) } else { (peer, node) };
         match kind {
             "partition" => self.director.partition(&others),
             "pause" | "kill" => self.director.stop_node(Some((node, kind))),
@@ -232,7 +238,8 @@ impl Scheduler<'_, '_> {
 
     /// Gives an isolated node some writes, and stops it before it can react to its isolation.
     fn stop_with_unsent_writes(&mut self, node: usize) {
-        let fault = if self.scope.allows("kill") && self.chance(50) { "kill" } else { "pause" };
+        let fault =
+            if self.scope.allows("kill") && self.chance(odds::EVEN) { "kill" } else { "pause" };
         if self.scope.allows(fault) {
             (0..pick(&mut self.random, &[1, 1, 2])).for_each(|_| self.send_write(node));
             self.run_until_idle();
@@ -250,7 +257,8 @@ impl Scheduler<'_, '_> {
 
     fn restart(&mut self, node: usize) {
         if self.scope.allows("kill") {
-            let loses_power = !self.scope.hunt.settings.has_program() && self.chance(75);
+            let loses_power =
+                !self.scope.hunt.settings.has_program() && self.chance(odds::POWER_LOSS);
             self.director.restart(node, loses_power);
             self.count_fault();
         }

@@ -17,6 +17,7 @@ use super::super::scope::RunScope;
 use super::late::LatePolicy;
 use super::load::{FIRST_KEY, Load};
 use super::{INPUTS_PER_REQUEST_MAX, Reflexes, random_node};
+use crate::search::hunt::odds;
 
 const MS: u64 = 1_000_000;
 /// The wait for a response after the first failure, in ns. It doubles three times.
@@ -141,7 +142,7 @@ impl Scheduler<'_, '_> {
         }
         let node = match self.failures == 0 && self.chance(self.swarm.same_server) {
             true => self.server,
-            false if self.chance(20) => self.leader,
+            false if self.chance(odds::SELDOM) => self.leader,
             false => self.random_node(),
         };
         (node + usize::from(left_behind == Some(node))) % self.director.cluster_size()
@@ -203,7 +204,7 @@ impl Scheduler<'_, '_> {
         self.read_everything(&nodes);
         let may_fail_over = nodes.len() > 2 && self.scope.allows("partition");
         if may_fail_over && self.chance(self.swarm.final_failover) {
-            nodes.remove(if self.chance(60) { self.leader } else { self.random_node() });
+            nodes.remove(if self.chance(odds::OFTEN) { self.leader } else { self.random_node() });
             self.director.partition(&nodes);
             self.read_everything(&nodes[..1]);
         }

@@ -7,6 +7,7 @@ use squall_collections::{SortedMap, SortedSet};
 
 use super::{Request, Rounds};
 use crate::search::hunt::director::Turn;
+use crate::search::hunt::odds;
 use crate::search::hunt::plans::pick;
 
 /// A kind of turn is rare until it has occurred this often, plus once in every `RARE_INTERVAL`
@@ -61,7 +62,7 @@ impl Rounds<'_, '_> {
             self.send(turn.node, request);
         }
 
-        if is_mutated && turn.fan_out > 0 && self.chance(60) {
+        if is_mutated && turn.fan_out > 0 && self.chance(odds::OFTEN) {
             self.mutate_output(turn.node);
         } else if is_mutated {
             self.mutate_step(turn.node);

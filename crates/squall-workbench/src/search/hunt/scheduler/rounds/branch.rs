@@ -10,6 +10,7 @@ use squall_node::Random;
 use super::{Request, Rounds};
 use crate::search::hunt::director::RunController;
 use crate::search::hunt::guide::BranchPoint;
+use crate::search::hunt::odds;
 use crate::search::hunt::plans::pick;
 use crate::search::hunt::scope::RunScope;
 
@@ -58,7 +59,7 @@ impl Rounds<'_, '_> {
     /// Brings back the nodes and messages that were left behind, and reads the latest write.
     fn rejoin(&mut self) {
         self.change_majority();
-        if !self.awaits_retry && self.chance(70) {
+        if !self.awaits_retry && self.chance(odds::USUALLY) {
             self.release_held_messages();
         }
         self.sleep_sometimes();
@@ -79,7 +80,7 @@ impl Rounds<'_, '_> {
         for _ in 0..=self.random.below(self.group.len() as u64 + 2) {
             node = self.next_turn(until).map_or(node, |turn| turn.node);
         }
-        match self.chance(50) {
+        match self.chance(odds::EVEN) {
             true => self.mutate_output(node),
             false => self.mutate_step(node),
         }

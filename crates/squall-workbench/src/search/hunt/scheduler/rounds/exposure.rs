@@ -4,6 +4,7 @@
 //! write of the key repairs it.
 
 use super::{FIRST_KEY, Request, Rounds};
+use crate::search::hunt::odds;
 
 /// A key that no other request of a branch has.
 const SPARE_KEY: u64 = FIRST_KEY - 1;
@@ -18,7 +19,7 @@ impl Rounds<'_, '_> {
         self.run_until_idle();
         self.key = self.latest_key();
 
-        if self.chance(50) {
+        if self.chance(odds::EVEN) {
             self.restart(suspect);
             self.run_until_idle();
         }
@@ -52,7 +53,7 @@ impl Rounds<'_, '_> {
 
         self.form_majority(&[node], leader);
         // The write then survives only in this node's files.
-        if self.chance(35) {
+        if self.chance(odds::SOMETIMES) {
             self.restart(node);
         }
         self.focus = node;

@@ -17,6 +17,11 @@ use super::super::scope::RunScope;
 use super::super::script::Action;
 use super::late::LatePolicy;
 use super::load::{FIRST_KEY, Load};
+use crate::search::hunt::odds;
+
+// The probabilities that are not on the scale of `odds`.
+const EARLY_CHANGE_OF_NODE_PERCENT: u64 = 30;
+const ZERO_VALUE_PERCENT: u64 = 8;
 
 const MS: u64 = 1_000_000;
 /// The waits after each unsuccessful request. New traffic, such as an election, ends one early.
@@ -125,11 +130,11 @@ impl<'d, 's> Rounds<'d, 's> {
     /// Lets the current majority accept writes, which outdates whatever is held or cut off.
     fn make_progress(&mut self) {
         self.classes.clear();
-        if self.chance(70) {
+        if self.chance(odds::USUALLY) {
             self.run_until_idle();
         }
         // Leases and sessions expire meanwhile.
-        if self.chance(20) {
+        if self.chance(odds::SELDOM) {
             self.sleep(&[700, 1_200, 2_500]);
         }
         // The losses then choose another majority for each broadcast.
@@ -137,7 +142,7 @@ impl<'d, 's> Rounds<'d, 's> {
             self.heal();
         }
         // A write may hide the loss of an earlier one.
-        if self.chance(60) && !self.serve(Request::Read(self.latest_key())) {
+        if self.chance(odds::OFTEN) && !self.serve(Request::Read(self.latest_key())) {
             return;
         }
         let writes = pick(&mut self.random, WRITE_COUNTS);
@@ -150,11 +155,11 @@ impl<'d, 's> Rounds<'d, 's> {
     fn probe_minority(&mut self) {
         for node in self.outsiders() {
             // Old messages may convince the node that it is still in charge.
-            if !self.awaits_retry && self.chance(50) {
+            if !self.awaits_retry && self.chance(odds::EVEN) {
                 self.deliver_old_messages(node);
             }
             self.send(node, Request::Read(self.latest_key()));
-            while !self.awaits_retry && self.chance(60) {
+            while !self.awaits_retry && self.chance(odds::OFTEN) {
                 self.deliver_old_messages(node);
             }
         }
@@ -170,7 +175,9 @@ impl<'d, 's> Rounds<'d, 's> {
             |it: &Self| it.load.is_served && (!needs_write || it.acknowledged > acknowledged);
         self.load.is_served = false;
         for (attempt, wait_ms) in RETRY_WAITS_MS.iter().enumerate() {
-            if !self.group.contains(&self.focus) || self.chance(if attempt > 2 { 50 } else { 30 }) {
+            let change_percent =
+                if attempt > 2 { odds::EVEN } else { EARLY_CHANGE_OF_NODE_PERCENT };
+            if !self.group.contains(&self.focus) || self.chance(change_percent) {
                 self.focus = pick(&mut self.random, &self.group);
             }
             self.send(self.focus, request);
@@ -201,9 +208,9 @@ impl<'d, 's> Rounds<'d, 's> {
         if self.chance(self.new_keys) {
             self.key = FIRST_KEY + unique;
         }
-        let value = if self.load.has_cas && self.chance(8) { 0 } else { unique };
+        let value = if self.load.has_cas && self.chance(ZERO_VALUE_PERCENT) { 0 } else { unique };
         match self.load.written.iter().rfind(|(key, _)| *key == self.key).copied() {
-            Some((key, old)) if self.load.has_cas && self.chance(20) => {
+            Some((key, old)) if self.load.has_cas && self.chance(odds::SELDOM) => {
                 self.load.send(self.director, node, "cas", vec![key, old, value]);
             }
             _ => self.load.send(self.director, node, "write", vec![self.key, value]),

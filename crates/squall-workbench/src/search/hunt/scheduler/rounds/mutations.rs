@@ -8,6 +8,13 @@ use super::super::super::script::Link;
 use super::super::late::LatePolicy;
 use super::super::{interrupt_write, random_node};
 use super::{Request, Rounds};
+use crate::search::hunt::odds;
+
+// The probabilities that are not on the scale of `odds`.
+const HEAL_WITHOUT_OUTSIDERS_PERCENT: u64 = 10;
+const RESTART_GROUP_PERCENT: u64 = 15;
+const HOLD_DURING_PARTITION_PERCENT: u64 = 25;
+const STOP_WITHOUT_UNSENT_WRITE_PERCENT: u64 = 15;
 
 /// The number of recent messages among which those in flight are looked for.
 const RECENT_MESSAGES: usize = 32;
@@ -78,7 +85,7 @@ impl Rounds<'_, '_> {
             OldMessages => self.deliver_old_messages(node),
             Output => self.mutate_output(node),
         }
-        if matches!(mutation, Restart | OldMessages) && self.chance(60) {
+        if matches!(mutation, Restart | OldMessages) && self.chance(odds::OFTEN) {
             self.form_majority(&[node], self.focus);
         }
     }
@@ -132,14 +139,14 @@ impl Rounds<'_, '_> {
             CutLink | IsolateRecipient => self.isolate(to),
             RestartRecipient => {
                 self.restart(to);
-                if self.chance(60) {
+                if self.chance(odds::OFTEN) {
                     self.form_majority(&[from, to], self.focus);
                 }
             }
             InterruptWrite => {
                 interrupt_write(self.director, self.scope, to, &mut self.random);
                 self.await_arrival(index);
-                if self.chance(60) {
+                if self.chance(odds::OFTEN) {
                     self.form_majority(&[to], from);
                 }
             }
@@ -150,19 +157,21 @@ impl Rounds<'_, '_> {
     pub(super) fn change_majority(&mut self) {
         let newcomers = self.outsiders();
         self.classes.clear();
-        if self.chance(if newcomers.is_empty() { 10 } else { 50 }) {
+        let heal_percent =
+            if newcomers.is_empty() { HEAL_WITHOUT_OUTSIDERS_PERCENT } else { odds::EVEN };
+        if self.chance(heal_percent) {
             self.heal();
         } else {
             let other = pick(&mut self.random, &self.group);
             let node = pick(&mut self.random, &[self.focus, self.focus, self.focus, other]);
             self.isolate(node);
         }
-        if self.chance(60) {
+        if self.chance(odds::OFTEN) {
             self.focus = self.random.pick(&newcomers).copied().unwrap_or(self.focus);
         }
-        if self.chance(15) {
+        if self.chance(RESTART_GROUP_PERCENT) {
             for node in self.group.clone() {
-                if self.chance(70) {
+                if self.chance(odds::USUALLY) {
                     self.restart(node);
                 }
             }
@@ -184,7 +193,7 @@ impl Rounds<'_, '_> {
         let mut own = self.held.clone();
         own.retain(|index| self.director.messages[*index].to == node);
         self.held.retain(|index| !own.contains(index));
-        if own.is_empty() && self.chance(50) {
+        if own.is_empty() && self.chance(odds::EVEN) {
             // The messages that followed an old one are likely to belong to the same exchange.
             let first = self.late.choose_rare(self.director, Some(node), &mut self.random);
             let messages = &self.director.messages;
@@ -211,7 +220,7 @@ impl Rounds<'_, '_> {
 
     pub(super) fn hold_one_of(&mut self, turn: &Turn) {
         // A bare majority would make no progress.
-        if (self.outsiders().is_empty() || self.chance(25))
+        if (self.outsiders().is_empty() || self.chance(HOLD_DURING_PARTITION_PERCENT))
             && let Some(index) = self.random.pick(&Vec::from_iter(turn.messages.clone()))
         {
             self.hold(*index);
@@ -242,17 +251,19 @@ impl Rounds<'_, '_> {
     }
 
     pub(super) fn isolate(&mut self, node: usize) {
-        if self.awaits_retry || self.chance(70) {
+        if self.awaits_retry || self.chance(odds::USUALLY) {
             self.held.extend(self.in_flight(|from, to| from == node || to == node));
         }
         self.form_majority(&[], node);
-        let has_unsent_write = self.chance(35);
+        let has_unsent_write = self.chance(odds::SOMETIMES);
         if has_unsent_write {
             self.send(node, Request::Write);
             self.director.next_turn(self.director.idle_wait_limit());
         }
         let fault = pick(&mut self.random, &["pause", "pause", "kill"]);
-        if self.scope.allows(fault) && self.chance(if has_unsent_write { 60 } else { 15 }) {
+        let stop_percent =
+            if has_unsent_write { odds::OFTEN } else { STOP_WITHOUT_UNSENT_WRITE_PERCENT };
+        if self.scope.allows(fault) && self.chance(stop_percent) {
             self.director.stop_node(Some((node, fault)));
         }
     }
@@ -284,7 +295,8 @@ impl Rounds<'_, '_> {
 
     pub(super) fn restart(&mut self, node: usize) {
         if self.scope.allows("kill") {
-            let loses_power = !self.scope.hunt.settings.has_program() && self.chance(75);
+            let loses_power =
+                !self.scope.hunt.settings.has_program() && self.chance(odds::POWER_LOSS);
             self.director.restart(node, loses_power);
         }
     }

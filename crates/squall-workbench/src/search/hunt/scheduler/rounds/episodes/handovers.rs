@@ -2,7 +2,17 @@
 
 use super::super::Request;
 use super::Episodes;
+use crate::search::hunt::odds;
 use crate::search::hunt::script::Link;
+
+// The probabilities that are not on the scale of `odds`.
+const READ_BEFORE_FAILOVER_PERCENT: u64 = 40;
+const LEADER_RETURNS_PERCENT: u64 = 40;
+const MUTATION_AFTER_SPLIT_PERCENT: u64 = 30;
+const ONE_LINK_IN_LARGE_CLUSTER_PERCENT: u64 = 15;
+const MUTATED_OUTPUT_PERCENT: u64 = 30;
+const RESTART_DURING_WRITE_PERCENT: u64 = 25;
+const FAILOVER_AFTER_SLOWDOWN_PERCENT: u64 = 30;
 
 /// Waits that outlast a retry, a lease or an election, and the timeout of a whole request.
 const TIMEOUTS_MS: &[u64] = &[300, 700, 1_300, 2_500, 5_000];
@@ -10,13 +20,13 @@ const TIMEOUTS_MS: &[u64] = &[300, 700, 1_300, 2_500, 5_000];
 impl Episodes<'_, '_> {
     /// Cuts off one leader after the other, often in the middle of a write.
     pub(super) fn fail_over(&mut self) {
-        if self.chance(40) {
+        if self.chance(READ_BEFORE_FAILOVER_PERCENT) {
             self.read_everywhere();
         }
 
         for _ in 0..self.pick(&[1, 2, 2, 3]) {
             let leader = self.rounds.leader();
-            if self.chance(50) {
+            if self.chance(odds::EVEN) {
                 let gateway = self.connected_node();
                 self.begin_request(gateway, Request::Write);
             }
@@ -27,7 +37,7 @@ impl Episodes<'_, '_> {
         }
 
         // The last leader returns with entries that its successor has replaced.
-        if self.chance(40) {
+        if self.chance(LEADER_RETURNS_PERCENT) {
             self.catch_up();
         }
     }
@@ -42,24 +52,24 @@ impl Episodes<'_, '_> {
     pub(super) fn split_repeatedly(&mut self) {
         self.read_everywhere();
         let first_leader = self.rounds.leader();
-        let is_gradual = self.chance(35);
+        let is_gradual = self.chance(odds::SOMETIMES);
 
         for _ in 0..self.pick(&[2, 3, 4]) {
             let moved = match self.rounds.group.len() {
                 2.. if is_gradual => self.cut_off_follower(first_leader),
                 _ => self.split(),
             };
-            if self.chance(35) {
+            if self.chance(odds::SOMETIMES) {
                 self.rounds.restart(moved);
             }
-            let mutations = u64::from(!is_gradual && self.chance(30));
+            let mutations = u64::from(!is_gradual && self.chance(MUTATION_AFTER_SPLIT_PERCENT));
             self.rounds.take_aim(mutations);
 
             for _ in 0..self.pick(&[1, 2, 3]) {
                 self.rounds.sleep(&[200, 700, 700]);
                 let other = self.random_node();
                 for node in [first_leader, other] {
-                    if self.chance(70) {
+                    if self.chance(odds::USUALLY) {
                         self.write_and_compare(node);
                     }
                 }
@@ -84,10 +94,12 @@ impl Episodes<'_, '_> {
         self.rounds.random.shuffle(&mut nodes);
         let node = nodes[0];
 
-        if self.chance(if nodes.len() > 3 { 15 } else { 50 }) {
-            let is_one_way = self.chance(50);
+        let link_percent =
+            if nodes.len() > 3 { ONE_LINK_IN_LARGE_CLUSTER_PERCENT } else { odds::EVEN };
+        if self.chance(link_percent) {
+            let is_one_way = self.chance(odds::EVEN);
             self.cut_link(Link { from: node, to: nodes[1], is_one_way });
-        } else if self.chance(35) {
+        } else if self.chance(odds::SOMETIMES) {
             nodes.retain(|other| *other != leader);
             self.rounds.set_group(nodes);
         } else {
@@ -119,9 +131,9 @@ impl Episodes<'_, '_> {
     pub(super) fn interrupt_request(&mut self) {
         let gateway = self.random_node();
         let node = self.begin_request(gateway, Request::Write);
-        if self.chance(30) {
+        if self.chance(MUTATED_OUTPUT_PERCENT) {
             self.rounds.mutate_output(node);
-        } else if self.chance(25) {
+        } else if self.chance(RESTART_DURING_WRITE_PERCENT) {
             let node = self.pick(&[node, gateway]);
             self.rounds.restart(node);
         } else {
@@ -132,14 +144,14 @@ impl Episodes<'_, '_> {
         self.rounds.run_until_idle();
 
         // A retry then meets a state that has moved on, or a node that has forgotten the original.
-        if self.chance(35) {
+        if self.chance(odds::SOMETIMES) {
             self.read_latest();
             self.write_series();
         }
-        if self.chance(50) {
+        if self.chance(odds::EVEN) {
             self.rounds.sleep(TIMEOUTS_MS);
         }
-        if self.chance(20) {
+        if self.chance(odds::SELDOM) {
             let node = self.random_node();
             self.rounds.restart(node);
         }
@@ -149,7 +161,7 @@ impl Episodes<'_, '_> {
         let observer = self.connected_node();
         self.observe(observer);
         self.rounds.run_until_idle();
-        if self.chance(70) {
+        if self.chance(odds::USUALLY) {
             self.rounds.form_majority(&[], gateway);
         }
         self.read_latest();
@@ -169,7 +181,7 @@ impl Episodes<'_, '_> {
         }
 
         // The messages that are still on their way then arrive under another leader.
-        if self.chance(30) {
+        if self.chance(FAILOVER_AFTER_SLOWDOWN_PERCENT) {
             self.rounds.form_majority(&[], self.rounds.leader());
             self.rounds.make_progress();
         }

@@ -4,6 +4,13 @@ use super::super::super::late::LatePolicy;
 use super::super::{MS, Request};
 use super::Episodes;
 use crate::search::hunt::director::WaitLimit;
+use crate::search::hunt::odds;
+
+// The probabilities that are not on the scale of `odds`.
+const WRITES_WHILE_HELD_PERCENT: u64 = 25;
+const REQUEST_BEFORE_RELEASE_PERCENT: u64 = 40;
+const IDLE_BEFORE_REPEAT_PERCENT: u64 = 40;
+const RESTART_BEFORE_REPEAT_PERCENT: u64 = 30;
 
 /// Idle periods that outlast the usual lifetimes of sessions, tombstones and cached results.
 const IDLE_MS: &[u64] = &[3_500, 6_000, 12_000, 35_000, 65_000, 130_000];
@@ -23,24 +30,24 @@ impl Episodes<'_, '_> {
         let Some(&index) = self.rounds.random.pick(&sent) else { return };
         let recipient = self.rounds.director.messages[index].to;
         let all = self.rounds.in_flight(|_, to| to == recipient);
-        for index in if self.chance(50) { all } else { vec![index] } {
+        for index in if self.chance(odds::EVEN) { all } else { vec![index] } {
             self.rounds.hold(index);
         }
         self.rounds.run_until_idle();
 
         self.rounds.serve(Request::Write);
-        if self.chance(25) {
+        if self.chance(WRITES_WHILE_HELD_PERCENT) {
             self.write_series();
         }
-        if self.chance(60) {
+        if self.chance(odds::OFTEN) {
             self.rounds.sleep(&[250, 600, 1_300, 2_500]);
         }
         // The new incarnation may reuse the identifiers of its requests.
-        if self.chance(20) {
+        if self.chance(odds::SELDOM) {
             self.rounds.restart(recipient);
             self.rounds.run_until_idle();
         }
-        if self.chance(40) {
+        if self.chance(REQUEST_BEFORE_RELEASE_PERCENT) {
             self.begin_request(gateway, request);
         }
         self.release_held_messages();
@@ -64,12 +71,12 @@ impl Episodes<'_, '_> {
     /// Repeats old messages after many writes, a long time or a restart.
     pub(super) fn repeat_old_messages(&mut self) {
         self.write_series();
-        if self.chance(40) {
+        if self.chance(IDLE_BEFORE_REPEAT_PERCENT) {
             self.idle();
             // Some programs discard expired records only when they add one.
             self.write(1);
         }
-        if self.chance(30) {
+        if self.chance(RESTART_BEFORE_REPEAT_PERCENT) {
             self.restart_all();
             self.read_latest();
         }

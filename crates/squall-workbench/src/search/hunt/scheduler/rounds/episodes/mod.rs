@@ -19,6 +19,7 @@ use super::super::load::has_single_registers;
 use super::super::random_node;
 use super::{Request, Rounds};
 use crate::search::hunt::director::RunController;
+use crate::search::hunt::odds;
 use crate::search::hunt::plans::pick;
 use crate::search::hunt::scope::RunScope;
 use crate::search::hunt::strategy::Strategy;
@@ -203,7 +204,7 @@ impl Episodes<'_, '_> {
     fn perform(&mut self, episode: Episode) {
         self.renew_limit();
         self.rounds.classes.clear();
-        if self.chance(35) {
+        if self.chance(odds::SOMETIMES) {
             self.victim = self.random_node();
         }
 
@@ -229,7 +230,7 @@ impl Episodes<'_, '_> {
         let is_served = (0..RECOVERY_ATTEMPTS_MAX).any(|_| self.read_latest());
 
         // The others stay held for another episode, which makes them older still.
-        if self.chance(70) {
+        if self.chance(odds::USUALLY) {
             self.release_held_messages();
         }
         is_served
@@ -238,10 +239,10 @@ impl Episodes<'_, '_> {
     /// Looks for damage to the files and to the victim, and then for a node that is stuck.
     fn finish(&mut self) {
         self.release_held_messages();
-        if self.chance(50) {
+        if self.chance(odds::EVEN) {
             self.restart_all();
         }
-        if self.chance(50) {
+        if self.chance(odds::EVEN) {
             self.promote(self.victim);
         }
         self.audit(self.victim);

@@ -4,6 +4,17 @@ use super::super::super::interrupt_write;
 use super::super::{MS, Request};
 use super::Episodes;
 use crate::search::hunt::director::WaitLimit;
+use crate::search::hunt::odds;
+
+// The probabilities that are not on the scale of `odds`.
+const SLEEP_AFTER_WRITES_PERCENT: u64 = 25;
+const STOP_CUT_OFF_NODE_PERCENT: u64 = 40;
+const WRITES_DURING_CATCH_UP_PERCENT: u64 = 30;
+const WRITES_AFTER_CATCH_UP_PERCENT: u64 = 25;
+const FAULT_DURING_RECOVERY_PERCENT: u64 = 15;
+const SINGLE_WRITE_PERCENT: u64 = 40;
+const EXAMINE_WITHOUT_LEADER_PERCENT: u64 = 25;
+const COPIES_BEFORE_AUDIT_PERCENT: u64 = 40;
 
 /// The time within which a node that has reconnected is expected to be brought up to date.
 const TRANSFER_WAIT_MS: u64 = 1_500;
@@ -16,12 +27,12 @@ impl Episodes<'_, '_> {
         self.leave_behind(victim);
         self.rounds.serve(Request::Write);
         self.write_series();
-        if self.chance(25) {
+        if self.chance(SLEEP_AFTER_WRITES_PERCENT) {
             self.rounds.sleep(&[700, 2_500]);
         }
 
         // The next transfer then finds the remains of one that was interrupted.
-        if self.chance(35) {
+        if self.chance(odds::SOMETIMES) {
             self.rounds.heal();
             self.interrupt_transfer(victim);
             self.leave_behind(victim);
@@ -65,7 +76,9 @@ impl Episodes<'_, '_> {
 
         let fault = self.pick(&["pause", "kill"]);
         let is_cut_off = self.rounds.scope.allows("partition");
-        if self.rounds.scope.allows(fault) && (!is_cut_off || self.chance(40)) {
+        if self.rounds.scope.allows(fault)
+            && (!is_cut_off || self.chance(STOP_CUT_OFF_NODE_PERCENT))
+        {
             self.rounds.director.stop_node(Some((node, fault)));
         }
     }
@@ -73,21 +86,21 @@ impl Episodes<'_, '_> {
     /// Reconnects the victim, disturbs its catching up, and examines the result.
     pub(super) fn catch_up(&mut self) {
         let victim = self.victim;
-        if self.chance(20) {
+        if self.chance(odds::SELDOM) {
             self.arm_write_fault(victim);
         }
         self.rounds.heal();
         self.take_aim();
-        if self.chance(30) {
+        if self.chance(WRITES_DURING_CATCH_UP_PERCENT) {
             self.write(2);
         }
         self.rounds.sleep(&[250, 600, 1_200]);
 
         // Some state is wrong only in the files, or only in the node's next snapshot.
-        if self.chance(25) {
+        if self.chance(WRITES_AFTER_CATCH_UP_PERCENT) {
             self.write_series();
         }
-        if self.chance(35) {
+        if self.chance(odds::SOMETIMES) {
             self.rounds.restart(victim);
         }
         self.examine(victim);
@@ -96,22 +109,22 @@ impl Episodes<'_, '_> {
     /// Restarts nodes several times, because one recovery may damage what only the next reads.
     pub(super) fn restart_repeatedly(&mut self) {
         // The replicas then differ, so the others cannot make up for every loss.
-        if self.chance(35) {
+        if self.chance(odds::SOMETIMES) {
             self.leave_behind(self.victim);
         }
         self.write_series();
         let node = self.pick(&[self.victim, self.rounds.leader()]);
-        let restarts_all = self.chance(50);
+        let restarts_all = self.chance(odds::EVEN);
         self.rounds.heal();
 
         for _ in 0..self.pick(&[1, 2, 2, 3]) {
-            if self.chance(50) {
+            if self.chance(odds::EVEN) {
                 let gateway = self.random_node();
                 let request = self.pick(&[Request::Write, Request::Read(self.rounds.key)]);
                 self.begin_request(gateway, request);
             }
             // The next write may be part of the recovery.
-            if self.chance(15) {
+            if self.chance(FAULT_DURING_RECOVERY_PERCENT) {
                 self.arm_write_fault(node);
             }
             if restarts_all {
@@ -122,7 +135,7 @@ impl Episodes<'_, '_> {
             self.take_aim();
             self.rounds.run_until_idle();
 
-            if self.chance(50) {
+            if self.chance(odds::EVEN) {
                 self.read_latest();
                 let count = self.pick(&[1, 2, self.write_count]);
                 self.write(count);
@@ -138,13 +151,13 @@ impl Episodes<'_, '_> {
             self.arm_write_fault(node);
         }
         // The next compaction would remove a torn record.
-        if self.history == 0 && self.chance(40) {
+        if self.history == 0 && self.chance(SINGLE_WRITE_PERCENT) {
             self.write(1);
         } else {
             self.write_series();
         }
 
-        if self.chance(50) {
+        if self.chance(odds::EVEN) {
             self.read_latest();
             self.rounds.form_majority(&[self.rounds.leader(), node], node);
             self.write(1);
@@ -166,15 +179,15 @@ impl Episodes<'_, '_> {
     /// Reads the keys from a node's own state, and tests whether it still detects duplicates.
     fn examine(&mut self, node: usize) {
         self.rounds.run_until_idle();
-        if self.chance(25) {
+        if self.chance(EXAMINE_WITHOUT_LEADER_PERCENT) {
             // The leader gets no chance to repair the node.
             self.rounds.form_majority(&[node], self.rounds.leader());
-        } else if self.chance(70) {
+        } else if self.chance(odds::USUALLY) {
             self.read_latest();
             self.promote(node);
         }
 
-        if self.chance(40) {
+        if self.chance(COPIES_BEFORE_AUDIT_PERCENT) {
             self.deliver_copies(Some(node));
         }
         self.audit(node);

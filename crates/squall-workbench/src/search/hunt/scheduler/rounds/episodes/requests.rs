@@ -3,6 +3,7 @@
 use super::super::{FIRST_KEY, MS, Request};
 use super::Episodes;
 use crate::search::hunt::director::WaitLimit;
+use crate::search::hunt::odds;
 
 /// An audit reads the latest keys, and random others up to the maximum.
 const AUDIT_LATEST_KEYS: usize = 4;
@@ -118,7 +119,7 @@ impl Episodes<'_, '_> {
     /// Sends a request whose result shows whether an unacknowledged write has taken effect. A
     /// comparison that fails may take a shortcut that a read does not.
     pub(super) fn observe(&mut self, node: usize) {
-        let compares = self.rounds.load.has_cas && self.chance(50);
+        let compares = self.rounds.load.has_cas && self.chance(odds::EVEN);
         let rounds = &mut self.rounds;
         match rounds.load.written.iter().rfind(|(key, _)| *key == rounds.key).copied() {
             Some((key, old)) if compares => {
