@@ -37,7 +37,7 @@ pub struct Options {
     #[arg(long, value_name = "N", default_value = "2")]
     jobs: usize,
     /// Run only the checks of CI: the texts, the types, and for each session one language's
-    /// starter at the first star and its solution at the second.
+    /// starter at the first star and its solution at the second. `--lang` chooses that language.
     #[arg(long)]
     piece: bool,
     /// Check in real time and without namespaces, like a server that cannot be simulated. A

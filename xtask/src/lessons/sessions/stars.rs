@@ -26,7 +26,7 @@ pub(super) fn star_checks<'a>(
     let session = project.session;
     let languages = starter_languages(session);
     let is_due = project.language == languages[session.number() as usize % languages.len()];
-    if options.piece && !is_due {
+    if options.piece && !is_due && options.lang.is_none() {
         return Ok(Vec::new());
     }
     // A learner sees only the first star that the starter fails.
