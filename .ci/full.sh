@@ -1,49 +1,25 @@
 # shellcheck shell=bash
 # The steps of the full tier. Sourced by .ci/run.
 
-# Every test that the README's command leaves out, except those of the next step.
+# Every test that the README's command leaves out, except those of the runtimes' own steps.
 step_ignored_tests() {
-  local module sweeps=(rules:: faulty_nodes:: determinism::)
-  local skipped=(--skip shims::go --skip stars::go --skip servers::)
+  use_recent_go || return 0
+  local filter skipped=() sweeps=(rules:: faulty_nodes:: determinism::)
+  local others=(shims::go shims::node:: stars::go servers::lines::{go,node,python} real_histories)
+  [[ $1 == servers ]] || others+=(servers::)
+  [[ $1 != others ]] || others+=("${sweeps[@]}")
+  for filter in "${others[@]}"; do skipped+=(--skip "$filter"); done
   case $1 in
-    servers) ! has_namespaces || ignored_tests servers:: ;;
+    servers) ! has_namespaces || ignored_tests "${skipped[@]}" servers:: ;;
     sweeps) THOROUGH=1 ignored_tests "${skipped[@]}" "${sweeps[@]}" ;;
-    others)
-      for module in "${sweeps[@]}"; do skipped+=(--skip "$module"); done
-      has_directory HISTORIES_DIR || skipped+=(--skip real_histories)
-      THOROUGH=1 ignored_tests "${skipped[@]}"
-      ;;
+    others) THOROUGH=1 ignored_tests "${skipped[@]}" ;;
   esac
 }
 
-# The overlay must fit every supported version of Go.
-step_go_versions() {
-  has_micromamba || return 0
-  install_go "$1"
-  PATH=$tools/go$1/bin:$PATH GOTOOLCHAIN=local test_go_overlay
-}
-
-test_go_overlay() {
-  go version
-  (cd tests/shims/go && go vet .)
-  # The race detector needs CC, but setting it for Cargo would rebuild most crates.
-  THOROUGH=1 cargo test --workspace --locked --test real \
-    --config 'target."cfg(unix)".runner = ["env", "CC=cc"]' -- --ignored shims::go stars::go \
-    servers::lines::go
-  use_dev_build
-  SQUALL=$squall python3 tests/debugger/go/test_recorder.py
-  SQUALL=$squall python3 tests/debugger/go/test_servers.py
-}
-
-# Trace events and the layout of frames differ between versions of Python.
-step_python_versions() {
-  has_micromamba || return 0
-  [[ -x $tools/python$1/bin/python ]] ||
-    micromamba create -y -q --prefix "$tools/python$1" -c conda-forge "python=$1"
-  SEEDS=10 PYTHONPATH='' "$tools/python$1/bin/python" -m unittest discover tests/debugger/python
-  packages pip "greenlet$1" --python-version "$1" --only-binary :all: greenlet
-  PATH=$tools/python$1/bin:$PATH PYTHONPATH=$tools/greenlet$1 \
-    cargo test --workspace --locked --test real -- --include-ignored servers::lines::python
+# Checks the histories from the test data of Porcupine, Knossos and Elle.
+step_real_histories() {
+  [[ -d ${HISTORIES_DIR:-} ]] || { echo 'set HISTORIES_DIR to their directory' && exit 1; }
+  HISTORIES_DIR=$(realpath "$HISTORIES_DIR") ignored_tests real_histories
 }
 
 step_more_origins() {
@@ -53,24 +29,17 @@ step_more_origins() {
     --keep "$scratch/more-origins"
 }
 
-# Compares the servers' shims with Linux, and tries their libraries and escapes.
+# Compares the servers' shims with Linux, and tries their libraries and escapes. node-versions
+# tries those of Node.js.
 step_server_shims() {
   use_recent_go || return 0
   use_dev_build
   local runtime
   python3 tests/shims/servers/check.py --squall "$squall" python node go
-  for runtime in python node go; do
+  for runtime in python go; do
     PYTHONPATH=$PYTHONPATH:$tools/web-servers \
       python3 "tests/shims/servers/check_$runtime.py" "$squall"
   done
-}
-
-# The layout of frames differs between versions of Node.js.
-step_node_versions() {
-  has_micromamba || return 0
-  [[ -x $tools/node$1/bin/node ]] ||
-    micromamba create -y -q --prefix "$tools/node$1" -c conda-forge "nodejs=$1"
-  PATH=$tools/node$1/bin:$PATH ignored_tests servers::lines::node
 }
 
 # Repeats two kinds of test with more requests and kills than the README's command uses.
@@ -78,13 +47,12 @@ step_more_rounds() {
   ROUNDS=5 cargo test --workspace --locked --test real -- extremes:: pipelines::
 }
 
-# Repeats the README's tests with all of the seeds and cases that they otherwise sample.
+# Repeats the modules whose tests otherwise take a sample, with all of their seeds and cases.
 step_thorough() {
-  THOROUGH=1 step_tests
-}
-
-step_release_build() {
-  use_release_build
+  local modules
+  mapfile -t modules < <(tracked_files '*/tests/*.rs' | xargs -0 grep -l quick_or_thorough |
+    sed -E 's,(/mod)?\.rs$,::,; s,.*/tests/(it|real)/,,; s,/,::,g')
+  THOROUGH=1 plain_tests --tests -- "${modules[@]}"
 }
 
 # Repeats a large run with another directory, home, time zone and build profile.
@@ -93,6 +61,7 @@ step_release() {
     test -w broadcast --node-count 25 --rate 100 --latency 100 --time-limit 20
     --nemesis partition --seed 1
   )
+  use_dev_build
   use_release_build
   "$squall" "${large_run[@]}" --store "$scratch/first"
   for build in release debug; do
@@ -164,7 +133,7 @@ step_mutants() {
 
 # The text, a starter and a solution of each session, design problem and stage.
 step_sessions() {
-  has_namespaces || return 0
+  has_namespaces && use_recent_go || return 0
   use_release_build
   local options=(--piece --only text --only starter --only solution --bin "$squall")
   case $1 in
@@ -181,16 +150,24 @@ step_sessions() {
   esac
 }
 
+# The site's steps run the remaining files, with the local engine too.
 step_page() {
+  local files
   use_release_build
   cd tests/browser
-  SQUALL_BIN=$squall npm test
+  mapfile -t files < <(printf '%s\n' *.test.js |
+    grep -vxE '(learner|versions|debugger|hidden-bugs|servers)\.test\.js')
+  SQUALL_BIN=$squall node --test "${files[@]}"
 }
 
 step_site_build() {
   has_micromamba || return 0
   use_dev_build
   "$xtask" site --quick --bin "$squall" --out "$target/public"
+}
+
+step_site_style() {
+  has_micromamba || return 0
   cd site
   PATH=$target/site-tools/toolchain/bin:$PATH cargo clippy --quiet --locked --release \
     --target wasm32-unknown-emscripten --target-dir "$target/site" -- -D warnings
@@ -207,7 +184,7 @@ step_site() {
   case $1 in
     runtimes)
       node --test {archive,compatibility,python,recorder,sessions,storage,typescript}.test.js \
-        {differences,python-recorder}.test.js ../../tests/debugger/node/*.test.mjs
+        {differences,python-recorder}.test.js
       ;;
     install) SQUALL_XTASK=$xtask node --test install.test.js ;;
     help | manual | offline | page | preparation | starters) node --test "$1.test.js" ;;
@@ -290,13 +267,6 @@ step_ray() {
   PATH=$target/release:$PATH:$tools/ray/bin PYTHONPATH=$tools/ray deploy/sweep/test.sh
 }
 
-step_cases() {
-  has_directory CASES_DIR || return 0
-  use_release_build
-  packages pip glide valkey-glide
-  PYTHONPATH=$PYTHONPATH:$tools/glide "$xtask" cases
-}
-
 # Two sequences of a careless operator's steps for each replicated system.
 step_operations() {
   has_namespaces || return 0
@@ -325,11 +295,7 @@ step_old_build() {
   local old=$target/upgrades/squall-$1
   [[ ! -x $old ]] && has_commit "$1" || return 0
   mkdir -p "$target/upgrades"
-  {
-    # The step `upgrades` may get here while the background is still building.
-    flock 9
-    [[ -x $old ]] || build_commit "$1" "$old"
-  } 9>"$target/upgrades/lock"
+  build_commit "$1" "$old"
 }
 
 # Only a shallow clone or an exported tree is excused. Elsewhere, a missing commit fails its build.
@@ -378,11 +344,10 @@ step_aging() {
 step_debuggers() {
   has_micromamba || return 0
   use_dev_build
-  install_go 1.22
+  use_runtime go 1.22
   debian_packages gdb:gdb dlv:delve
   packages pip debuggers debugpy==1.8.23 pexpect==4.9.0
-  PATH=$tools/go1.22/bin:$PATH GOTOOLCHAIN=local PYTHONPATH=$tools/debuggers \
-    python3 tests/debugger/attach/test_attach.py "$squall"
+  PYTHONPATH=$tools/debuggers python3 tests/debugger/attach/test_attach.py "$squall"
 }
 
 # Compares the reader of Compose files with Compose, on generated projects.

@@ -18,6 +18,44 @@ step_lesson_sample() {
   done
 }
 
+# Checks the lessons whose files differ from those of the commit $CI_BASE. Besides the sample that
+# every lesson gets at night, that covers each changed language, and a changed list of mistakes.
+step_changed_lessons() {
+  local base check checks status=0
+  base=$(git merge-base "${CI_BASE:-origin/main}" HEAD)
+  checks=$(git diff --name-only --no-renames "$base" -- lessons | list_lesson_checks | sort -u)
+  [[ -n $checks ]] || { echo 'no lesson has changed' && return; }
+
+  use_recent_go || return 0
+  use_dev_build
+  while read -r -u 3 -a check; do
+    echo "cargo xtask ${check[*]}"
+    PYTHONPATH=$tools/linters "$xtask" "${check[@]}" --bin "$squall" || status=1
+  done 3<<<"$checks"
+  return "$status"
+}
+
+# Reads paths, and prints the arguments of `cargo xtask` that check each one.
+list_lesson_checks() {
+  local path directory task name file
+  local lesson='^(lessons/(projects/[^/]+/)?(s?[0-9]+)-[^/]+)/(.*)'
+  local program='^(starter|solution)/(python|typescript|go|rust)/'
+  while read -r path; do
+    [[ $path =~ $lesson ]] || continue
+    directory=${BASH_REMATCH[1]} name=${BASH_REMATCH[3]} file=${BASH_REMATCH[4]}
+    if [[ -n ${BASH_REMATCH[2]} ]]; then task=sessions; else task=lessons; fi
+    [[ -d $directory ]] || continue
+
+    echo "$task $name --piece"
+    if [[ $file =~ $program && -d $directory/solution/${BASH_REMATCH[2]} ]]; then
+      [[ $task == lessons && ${BASH_REMATCH[2]} == python ]] ||
+        echo "$task $name --piece --lang ${BASH_REMATCH[2]}"
+    elif [[ $file == mistakes.toml && $task == lessons ]]; then
+      echo "$task $name --part mistakes"
+    fi
+  done
+}
+
 step_page_sample() {
   use_dev_build
   cd tests/browser
@@ -45,7 +83,7 @@ step_cluster_sample() {
   named_tests servers::clients::own_systems_hold_under_all_faults
 }
 
-# site:runtimes runs all of these tests, with a version of Node.js that supports TypeScript.
+# node-versions runs all of these tests.
 step_node_recorder() {
   node --test-name-pattern='unusual syntax|imports follow|library node|plain node' \
     tests/debugger/node/recorder.test.mjs

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Installs the tools of each tier. Sourced by .ci/run. Python and npm packages are kept in $tools.
+# Installs the tools of each group. Sourced by .ci/run. Python and npm packages are kept in $tools.
 
 as_root() {
   if [[ $(id -u) -eq 0 ]]; then "$@"; else sudo "$@"; fi
@@ -31,7 +31,17 @@ packages() {
   echo "$*" >"$directory/installed"
 }
 
+# Installs the tools of these groups, and those that every step needs.
 install_tools() {
+  local group name
+  echo '=== installing tools'
+  install_basics
+  for name in $(for group; do xargs -r -n 1 <<<"${group_tools[$group]:-}"; done | sort -u); do
+    "install_${name//-/_}"
+  done
+}
+
+install_basics() {
   if ! command -v cargo >/dev/null; then
     echo 'cargo is missing: install Rust from https://rustup.rs'
     return 1
@@ -39,60 +49,90 @@ install_tools() {
   cargo fmt --version 2>/dev/null || rustup component add rustfmt
   cargo clippy --version 2>/dev/null || rustup component add clippy
   cargo fetch --locked --quiet
-  debian_packages python3:python3 pip:python3-pip npm:npm c++:g++ curl:curl openssl:openssl \
-    go:golang-go beanstalkd:beanstalkd redis-server:redis-server chromium:chromium ip:iproute2
-  debian_packages git:git shellcheck:shellcheck luacheck:lua-check ps:procps
+  debian_packages python3:python3 pip:python3-pip c++:g++ curl:curl openssl:openssl ip:iproute2 \
+    git:git ps:procps
   python3 -m ensurepip --version &>/dev/null || debian_packages ensurepip:python3-venv
   # A version manager's shim would add over 100 ms to the start of every Python node.
   PATH=$(python3 -c 'import os, sys; print(os.path.dirname(sys.executable))'):$PATH
-  packages pip linters ruff==0.17.8 mypy==2.5.0
-  # Third-party clients, which the tests run against the systems.
-  packages pip python greenstalk websockets prometheus-client redis pyjwt greenlet
-  # Kept apart, because its urllib3 would break Debian's docker-compose.
-  packages pip boto3 boto3
-  packages npm node jackd jayson ws ioredis redis typescript@5
   export PYTHONPATH=$tools/python NODE_PATH=$tools/node/node_modules
   PATH=$PATH:$NODE_PATH/.bin
-  (cd tests/browser && npm ci --silent)
-  (cd site && npm ci --silent --ignore-scripts)
-  (cd crates/squall-learn/editor && npm ci --silent --ignore-scripts)
   rustc --version
   python3 --version
 }
 
-install_full_tools() {
-  debian_packages lsof:lsof unzip:unzip
-  debian_packages strace:strace valgrind:valgrind json_pp:perl iptables:iptables dockerd:docker.io \
-    etcd:etcd-server '/usr/lib/postgresql/*/bin/initdb:postgresql'
-  docker compose version &>/dev/null || debian_packages docker-compose:docker-compose
-  debian_packages readelf:binutils mmdebstrap:mmdebstrap \
-    '/usr/share/keyrings/debian-archive-keyring.*:debian-archive-keyring'
-  debian_packages cpio:cpio /sbin/mke2fs:e2fsprogs aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu \
-    /usr/aarch64-linux-gnu/include/stdio.h:libc6-dev-arm64-cross
-  debian_packages '/usr/lib/*/faketime/libfaketimeMT.so.1:libfaketime'
+# ---- the sets of tools that groups.sh names ----
+
+install_linters() {
+  debian_packages shellcheck:shellcheck luacheck:lua-check
+  packages pip linters ruff==0.17.8 mypy==2.5.0
+}
+
+install_node() {
+  debian_packages npm:npm
+  packages npm node jackd jayson ws ioredis redis typescript@5
+}
+
+install_go() {
+  debian_packages go:golang-go
+}
+
+# Third-party clients and servers, which the tests use with the systems or compare with them.
+install_clients() {
+  debian_packages beanstalkd:beanstalkd redis-server:redis-server
+  packages pip python greenstalk websockets prometheus-client redis pyjwt greenlet
+  # Kept apart, because its urllib3 would break Debian's docker-compose.
+  packages pip boto3 boto3
+}
+
+install_browser() {
+  debian_packages chromium:chromium npm:npm unzip:unzip
+  (cd tests/browser && npm ci --silent)
+  (cd site && npm ci --silent --ignore-scripts)
+  (cd crates/squall-learn/editor && npm ci --silent --ignore-scripts)
+}
+
+install_other_browsers() {
   command -v firefox >/dev/null || debian_packages firefox-esr:firefox-esr
   debian_packages WebKitWebDriver:webkit2gtk-driver Xvfb:xvfb
-  unpacked_package nats-server usr/sbin nats-server
-  unpacked_package prometheus usr/bin promtool
+}
+
+install_strace() {
+  debian_packages strace:strace
+}
+
+install_nginx() {
   unpacked_package nginx usr/sbin nginx
+}
+
+# The other programs that ignored tests need.
+install_test_programs() {
+  debian_packages lsof:lsof valgrind:valgrind json_pp:perl \
+    '/usr/lib/*/faketime/libfaketimeMT.so.1:libfaketime'
+  unpacked_package prometheus usr/bin promtool
   # This is the last Gunicorn that watches its workers by the change time of a file.
   packages pip web-servers gunicorn==21.2.0 aiohttp
 }
 
-# install_go VERSION: installs into $tools/goVERSION.
-install_go() {
-  [[ -x $tools/go$1/bin/go ]] ||
-    micromamba create -y -q --prefix "$tools/go$1" -c conda-forge "go-nocgo=$1"
+# The servers of the examples of `squall new cluster`, besides Redis and beanstalkd.
+install_servers() {
+  debian_packages etcd:etcd-server '/usr/lib/postgresql/*/bin/initdb:postgresql'
+  unpacked_package nats-server usr/sbin nats-server
 }
 
-# Makes a Go that has a shim available to the current step. Debian's is too old for that.
-use_recent_go() {
-  if ! go version | grep -Eq 'go1\.(2[2-9]|[3-9][0-9])'; then
-    has_micromamba || return
-    install_go 1.22
-    export PATH=$tools/go1.22/bin:$PATH GOTOOLCHAIN=local
-  fi
+install_docker() {
+  debian_packages iptables:iptables dockerd:docker.io etcd:etcd-server mmdebstrap:mmdebstrap \
+    '/usr/share/keyrings/debian-archive-keyring.*:debian-archive-keyring'
+  docker compose version &>/dev/null || debian_packages docker-compose:docker-compose
 }
+
+install_arm64() {
+  debian_packages mmdebstrap:mmdebstrap cpio:cpio /sbin/mke2fs:e2fsprogs xz:xz-utils \
+    '/usr/share/keyrings/debian-archive-keyring.*:debian-archive-keyring' \
+    aarch64-linux-gnu-gcc:gcc-aarch64-linux-gnu \
+    /usr/aarch64-linux-gnu/include/stdio.h:libc6-dev-arm64-cross
+}
+
+# ---- tools that a step installs by itself ----
 
 # Installs the pinned tools of `cargo xtask dist`, and makes them available to the current step.
 use_release_tools() {

@@ -22,6 +22,7 @@ arm64_cargo() {
 
 step_arm64_build() {
   has_micromamba || return 0
+  install_arm64
   use_arm64_toolchain
   arm64_cargo clippy --package squall-layer -- -D warnings
   arm64_cargo build --workspace --bin squall

@@ -19,38 +19,72 @@ concurrency:
 
 jobs:
   checks:
+    if: github.event_name == 'push' || github.event_name == 'pull_request'
     runs-on: ubuntu-24.04
-    timeout-minutes: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 45 || 300 }}
+    timeout-minutes: 75
     steps:
       - uses: actions/checkout@v5
         with:
-          # The full tier builds earlier releases, so it needs the whole history (0).
-          fetch-depth: ${{ (github.event_name == 'push' || github.event_name == 'pull_request') && 1 || 0 }}
-      - uses: actions/setup-python@v6
-        with:
-          python-version: "3.11"
-      - name: Install the pinned Rust
-        run: |
-          version=$(.ci/rust-version.sh)
-          rustup toolchain install "$version" --no-self-update
-          rustup default "$version"
-      # The nightly run starts cold, which shows that a fresh machine passes.
-      - if: github.event_name == 'push' || github.event_name == 'pull_request'
-        uses: Swatinem/rust-cache@v2
+          # A pull request is checked out as a merge, whose first parent is the target branch.
+          fetch-depth: 2
+      - uses: ./.github/actions/prepare
+      - uses: Swatinem/rust-cache@v2
         with:
           cache-directories: |
             ~/.cache/go-build
             ~/.cache/pip
             ~/.npm
-      - name: Allow the user namespaces that --cluster needs
-        run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
-      - if: github.event_name == 'push' || github.event_name == 'pull_request'
-        run: .ci/run
-      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-        uses: mamba-org/setup-micromamba@v2
-      - if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
-        # The full tier starts a Docker engine of its own.
-        run: sudo systemctl stop docker.socket docker.service && .ci/run --full
+      - run: .ci/run
+      - if: ${{ github.event_name == 'pull_request' && !cancelled() }}
+        run: CI_BASE=HEAD^1 .ci/run changed-lessons
+
+  list-groups:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      groups: ${{ steps.list.outputs.groups }}
+    steps:
+      - uses: actions/checkout@v5
+      - id: list
+        # An explicit shell enables pipefail.
+        shell: bash
+        run: |
+          groups=$(.ci/run --groups | jq --raw-input --null-input --compact-output '[inputs]')
+          echo "groups=$groups" >>"$GITHUB_OUTPUT"
+
+  # Each group starts without a cache, which shows that a fresh machine passes.
+  group:
+    needs: list-groups
+    strategy:
+      fail-fast: false
+      matrix:
+        group: ${{ fromJSON(needs.list-groups.outputs.groups) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          # Some groups build earlier releases, so they need the whole history.
+          fetch-depth: 0
+      - uses: ./.github/actions/prepare
+      - name: Stop Docker, because the checks start an engine of their own
+        run: sudo systemctl stop docker.socket docker.service
+      - run: .ci/run --group ${{ matrix.group }}
+
+  # The newest release of each runtime, unpinned.
+  newest:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        runtime: [python, node, go]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+      - uses: ./.github/actions/prepare
+      - run: .ci/run test-build newest:${{ matrix.runtime }}
 
   oldest-rust:
     runs-on: ubuntu-24.04

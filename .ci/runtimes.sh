@@ -1,0 +1,116 @@
+# shellcheck shell=bash
+# The steps that test each version of Python, Node.js and Go. Sourced by .ci/run.
+
+# runtime_versions RUNTIME [FEATURE]: prints the versions that have this feature, or any feature.
+runtime_versions() {
+  awk -v runtime="$1" -v feature="${2:-}" '$1 == runtime && (feature == "" || $2 == feature) {
+    for (i = 3; i <= NF; i++) if ($i != "+") print $i
+  }' runtimes/versions.txt | sort -u -V
+}
+
+# has_feature RUNTIME VERSION FEATURE: the version `newest` is expected to have every feature.
+has_feature() {
+  local versions
+  versions=$(runtime_versions "$1" "$3")
+  # A misspelled feature would otherwise leave its tests out.
+  [[ -n $versions ]] || { echo "runtimes/versions.txt has no row for $1 $3" && exit 1; }
+  [[ $2 == newest ]] || grep -qxF "$2" <<<"$versions"
+}
+
+# use_runtime RUNTIME VERSION: installs it from conda-forge, and puts it first on the step's PATH.
+use_runtime() {
+  local package=$1 prefix=$tools/$1$2
+  [[ $1 != node ]] || package=nodejs
+  [[ $1 != go ]] || package=go-nocgo
+  if [[ $2 == newest ]]; then prefix=$scratch/newest-$1; else package+="=$2"; fi
+
+  # Two steps may want the same version at once.
+  mkdir -p "$tools"
+  {
+    flock 9
+    [[ -x $prefix/bin/$1 ]] ||
+      micromamba create -y -q --prefix "$prefix" -c conda-forge "$package" || exit
+  } 9>"$tools/runtimes.lock"
+  export PATH=$prefix/bin:$PATH GOTOOLCHAIN=local
+}
+
+# Makes a Go that has a shim available to the current step. Debian's is too old for that.
+use_recent_go() {
+  local oldest version
+  oldest=$(runtime_versions go shim | sed -n 1p)
+  version=$(go env GOVERSION 2>/dev/null || true)
+  printf '%s\n' "go$oldest" "$version" | sort -V -C && return
+  has_micromamba && use_runtime go "$oldest"
+}
+
+# runtime_tests RUNTIME VERSION FILTER...: only the latest listed version gets all seeds.
+runtime_tests() {
+  local variables=()
+  [[ $2 != "$(runtime_versions "$1" | tail -n 1)" ]] || variables=(THOROUGH=1)
+  env "${variables[@]}" cargo test --workspace --locked --test real --config "$runner_with_cc" \
+    -- --include-ignored "${@:3}"
+}
+
+# Trace events and the layout of frames differ between versions of Python.
+step_python_versions() {
+  has_micromamba || return 0
+  local filters=(shims::python::) version=$1
+  use_runtime python "$1"
+  python3 --version
+  SEEDS=10 PYTHONPATH='' python3 -m unittest discover tests/debugger/python
+
+  [[ $1 != newest ]] || version=$(python3 -c 'import sys; print(*sys.version_info[:2], sep=".")')
+  packages pip "greenlet$version" --python-version "$version" --only-binary :all: greenlet
+  ! has_feature python "$1" source-lines || filters+=(servers::lines::python)
+  PYTHONPATH=$tools/greenlet$version runtime_tests python "$1" "${filters[@]}"
+}
+
+# The shims and the recorder replace internals of Node.js, and source lines come from V8's frames.
+step_node_versions() {
+  has_micromamba || return 0
+  local file filters=(shims::node::) options=()
+  use_runtime node "$1"
+  node --version
+
+  # Only recent versions run TypeScript directly.
+  [[ $(node -p 'Boolean(process.features.typescript)') == true ]] ||
+    options=('--test-name-pattern=^(?!TypeScript)')
+  for file in tests/debugger/node/*.test.mjs; do
+    node "${options[@]}" "$file"
+  done
+
+  ! has_feature node "$1" source-lines || filters+=(servers::lines::node)
+  runtime_tests node "$1" "${filters[@]}"
+  use_dev_build
+  python3 tests/shims/servers/check_node.py "$squall"
+}
+
+# The overlays must fit the standard library of every version of Go.
+step_go_versions() {
+  has_micromamba || return 0
+  local filters=()
+  use_runtime go "$1"
+  use_dev_build
+  go version
+
+  if has_feature go "$1" shim; then
+    (cd tests/shims/go && go vet .)
+    SQUALL=$squall python3 tests/debugger/go/test_recorder.py
+    SQUALL=$squall python3 tests/debugger/go/test_servers.py
+    filters+=(shims::go stars::go)
+  else
+    python3 tests/debugger/go/test_recorder.py Library
+  fi
+  ! has_feature go "$1" source-lines || filters+=(servers::lines::go)
+  [[ ${#filters[@]} -eq 0 ]] || runtime_tests go "$1" "${filters[@]}"
+}
+
+# Tries conda-forge's newest release of a runtime. If only its source lines fail, that version is
+# probably missing from runtimes/versions.txt.
+step_newest() {
+  has_micromamba || return 0
+  "step_$1_versions" newest
+  use_dev_build
+  python3 tests/shims/servers/check.py --squall "$squall" "$1"
+  [[ $1 == node ]] || python3 "tests/shims/servers/check_$1.py" "$squall"
+}

@@ -1,0 +1,19 @@
+name: prepare
+description: Installs what .ci/run expects of a Linux machine.
+
+runs:
+  using: composite
+  steps:
+    - uses: actions/setup-python@v6
+      with:
+        python-version: "3.11"
+    - uses: mamba-org/setup-micromamba@v2
+    - name: Install the pinned Rust
+      shell: bash
+      run: |
+        version=$(.ci/rust-version.sh)
+        rustup toolchain install "$version" --no-self-update
+        rustup default "$version"
+    - name: Allow the user namespaces that --cluster needs
+      shell: bash
+      run: sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
