@@ -5,6 +5,7 @@ use std::rc::Rc;
 
 use squall_machines::Transfer;
 
+use super::pseudonyms::KeyValue;
 use super::sql::{Query, QueryResult};
 use super::{
     Call, CallKind, Decoded, MESSAGE_BYTES_MAX, Message, Outcome, Protocol, Target, http, http2,
@@ -49,6 +50,7 @@ struct Part {
     target: Target,
     message: Message,
     query: Option<Rc<Query>>,
+    words: Vec<KeyValue>,
 }
 
 impl Connection {
@@ -83,14 +85,14 @@ impl Connection {
             if matches!(decoded, Decoded::Incomplete) && missing == 0 && bytes < MESSAGE_BYTES_MAX {
                 break;
             }
-            let Part { used, target, message, query } = Part::new(decoded, is_request);
+            let Part { used, target, message, query, words } = Part::new(decoded, is_request);
             rest = &rest[used.unwrap_or(rest.len())..];
 
             if used.is_none() || message.text.is_some() {
                 let text = message.text;
                 let text = if self.is_verbatim { used.and(text) } else { text.map(text::bound) };
                 let request = Message { sent: mark, text, bytes, ..message };
-                let call = Call { from, to: transfer.to, request, ..Call::default() };
+                let call = Call { from, to: transfer.to, request, words, ..Call::default() };
                 let index = self.add_message(call, target, calls);
                 if let Some(query) = query {
                     calls[index].kind = query.kind;
@@ -238,6 +240,7 @@ impl Part {
             target,
             message: Message { text, outcome, ..Message::default() },
             query: None,
+            words: Vec::new(),
         };
         let whole = |used, target, text, outcome| part(Some(used), target, Some(text), outcome);
 
@@ -252,6 +255,9 @@ impl Part {
             Decoded::Notice(used, text) => whole(used, Target::NoRequest, text, Outcome::Done),
             Decoded::Unasked(used, text) => whole(used, Target::NoRequest, text, Outcome::Error),
             Decoded::Targeted { used, target, text, outcome } => whole(used, target, text, outcome),
+            Decoded::MaskedCommand(used, text, words) => {
+                Self { words, ..whole(used, in_order, text, Outcome::Done) }
+            }
             Decoded::Query(used, query) => {
                 let text = query.text.clone();
                 Self { query: Some(query), ..whole(used, in_order, text, Outcome::Done) }

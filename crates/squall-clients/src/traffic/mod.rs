@@ -10,6 +10,7 @@ mod http2;
 mod kinds;
 mod mysql;
 mod postgres;
+mod pseudonyms;
 #[cfg(test)]
 mod recorded;
 mod redis;
@@ -25,6 +26,7 @@ use squall_machines::Transfer;
 
 use self::connection::Connection;
 pub use self::kinds::{CallKind, Outcome};
+use self::pseudonyms::{KeyValue, Pseudonyms};
 use self::sql::{Field, Query, QueryResult, Statement};
 pub use self::text::{describe_payload, mask_secrets};
 
@@ -53,6 +55,8 @@ pub struct Call {
     pub request: Message,
     /// The response, if one was sent.
     pub response: Option<Message>,
+    /// The name and the arguments of a Redis command, if its text masks some of them.
+    words: Vec<KeyValue>,
 }
 
 /// One direction of a [`Call`].
@@ -83,6 +87,8 @@ enum Decoded {
     Head(String),
     /// This many bytes have completed the response to the oldest request.
     Result(usize, String, Outcome),
+    /// This many bytes have completed a command whose text masks some of these words.
+    MaskedCommand(usize, String, Vec<KeyValue>),
     /// This many bytes have completed a request in SQL.
     Query(usize, Rc<Query>),
     /// This many bytes have completed the response to the oldest request, which is in SQL.
@@ -132,6 +138,7 @@ pub struct Decoder {
     is_verbatim: bool,
     connections: BTreeMap<u64, Connection>,
     calls: Vec<Call>,
+    pseudonyms: Pseudonyms,
 }
 
 impl std::fmt::Debug for Decoder {
@@ -156,7 +163,16 @@ impl Decoder {
         let number = self.connections.len() as u64 + 1;
         let new = || Connection::new(number, self.is_verbatim);
         let connection = self.connections.entry(transfer.end / 2).or_insert_with(new);
+        let known = self.calls.len();
         connection.add_transfer(mark, from, transfer, &mut self.calls);
+
+        for call in &mut self.calls[known..] {
+            let tables = call.statements.iter_mut().flat_map(|statement| &mut statement.uses);
+            let keys = tables.flat_map(|table| &mut table.keys).map(|key| &mut key.value);
+            for value in keys.chain(&mut call.words) {
+                self.pseudonyms.assign(value);
+            }
+        }
     }
 
     /// Notes that `length` bytes have reached an end on `node`.

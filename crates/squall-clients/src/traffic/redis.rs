@@ -1,9 +1,10 @@
 //! Redis commands and replies as text.
 
-use redis_protocol::resp2::types::OwnedFrame as Frame2;
+use redis_protocol::resp2::types::{OwnedFrame as Frame2, Resp2Frame};
 use redis_protocol::resp3::types::{OwnedFrame as Frame3, Resp3Frame};
 use redis_protocol::{resp2, resp3};
 
+use super::pseudonyms::KeyValue;
 use super::text::{MASK, describe_or_size, find_secret_name};
 use super::{Decoded, Outcome, Protocol};
 
@@ -16,6 +17,11 @@ const INLINE_COMMANDS: [&str; 16] = [
     "AUTH", "DEL", "EVAL", "GET", "HGET", "HSET", "INCR", "LPOP", "LPUSH", "MULTI", "RPOP",
     "RPUSH", "SADD", "SET", "WATCH", "ZADD",
 ];
+/// The options that decide a command's accesses. They are never secret.
+const OPTIONS: [&str; 5] = ["EX", "NX", "PX", "STREAMS", "XX"];
+/// The commands whose second argument is a lifetime or a number of keys.
+const COMMANDS_WITH_COUNT: [&str; 7] =
+    ["EVAL", "EVALSHA", "EXPIRE", "FCALL", "PEXPIRE", "PSETEX", "SETEX"];
 
 #[derive(Default)]
 pub(super) struct Redis {
@@ -41,10 +47,13 @@ impl Protocol for Redis {
         let name = text.split(' ').next().unwrap_or_default().to_ascii_uppercase();
         let is_secret = SECRET_COMMANDS.contains(&name.as_str());
         self.has_secret = name != "MULTI" && (self.has_secret || find_secret_name(text).is_some());
-        Decoded::Used(
-            used,
-            Some(if is_secret { format!("{name} {MASK}") } else { text.to_owned() }),
-        )
+        if is_secret {
+            Decoded::Used(used, Some(format!("{name} {MASK}")))
+        } else if text.contains(MASK) {
+            Decoded::MaskedCommand(used, text.to_owned(), mask_words(&name, &bytes[..used]))
+        } else {
+            Decoded::Used(used, Some(text.to_owned()))
+        }
     }
 
     fn response(&mut self, bytes: &[u8], request: &str) -> Decoded {
@@ -65,6 +74,48 @@ impl Protocol for Redis {
         let is_masked = is_secret && !b"+:".contains(&bytes[0]);
         Decoded::Result(used, if is_masked { MASK.to_owned() } else { text }, outcome)
     }
+}
+
+/// Returns the words of a command that has been decoded. As in its text, all that follows the name
+/// of a secret is masked, but each word is masked by itself.
+fn mask_words(name: &str, command: &[u8]) -> Vec<KeyValue> {
+    let raw: Vec<Vec<u8>> = match command.first() {
+        Some(b'*') => match resp2::decode::decode(command) {
+            Ok(Some((Frame2::Array(items), _))) => {
+                items.iter().map(|item| item.as_bytes().unwrap_or_default().to_vec()).collect()
+            }
+            _ => Vec::new(),
+        },
+        _ => command.trim_ascii().split(u8::is_ascii_whitespace).map(Vec::from).collect(),
+    };
+
+    let mut words: Vec<KeyValue> = Vec::new();
+    let mut follows_secret_name = false;
+    for (index, bytes) in raw.iter().enumerate() {
+        let whole = bytes.escape_ascii().to_string();
+        let shown = describe_or_size(bytes);
+        let follows =
+            |option: &str| words.last().is_some_and(|last| last.text.eq_ignore_ascii_case(option));
+        let is_count =
+            index == 2 && COMMANDS_WITH_COUNT.contains(&name) || follows("EX") || follows("PX");
+        let is_public = OPTIONS.iter().any(|option| whole.eq_ignore_ascii_case(option))
+            || is_count && whole.parse::<u64>().is_ok();
+
+        // A masked key keeps the name with which it begins, if the text shows that name.
+        let is_name_shown = !follows_secret_name || words.iter().any(|word| word.text == shown);
+        let word = if is_public {
+            KeyValue::plain(whole)
+        } else if shown.ends_with(MASK) && is_name_shown {
+            KeyValue::secret(&shown, whole)
+        } else if follows_secret_name {
+            KeyValue::secret(MASK, whole)
+        } else {
+            KeyValue::plain(shown.clone())
+        };
+        follows_secret_name |= !shown.starts_with('{') && find_secret_name(&shown).is_some();
+        words.push(word);
+    }
+    words
 }
 
 fn decode(bytes: &[u8]) -> Decoded {

@@ -1,5 +1,6 @@
 //! The accesses of Redis commands.
 
+use super::super::text::MASK;
 use super::super::{Call, Outcome};
 use super::{Access, KEYS_MAX, Summary, is_id, mask_ids, outcome, result};
 
@@ -79,7 +80,8 @@ pub(super) fn summarize(call: &Call, command: &str, arguments: &[&str]) -> Optio
     }
 
     let name = format!("{command} {}", accesses.first()?.collection);
-    Some(Summary { name, is_empty, accesses })
+    let names_commit = accesses.iter().any(|access| access.writes);
+    Some(Summary { name, is_empty, names_commit, accesses })
 }
 
 /// Returns the arguments that follow an option.
@@ -154,6 +156,11 @@ fn find_expiry(command: &str, arguments: &[&str]) -> Option<u64> {
 
 /// Replaces the parts of a key that vary. Without a number, that is usually the last one.
 fn pattern(key: &str) -> String {
+    // The number after a mask stands for the part that varies.
+    let key = match key.split_once(MASK) {
+        Some((name, number)) if !name.is_empty() && is_id(number) => name.trim_end(),
+        _ => key,
+    };
     match key.rsplit_once(':') {
         Some(_) if key.split(':').any(is_id) => mask_ids(key, ':'),
         Some((prefix, _)) => format!("{prefix}:*"),

@@ -22,6 +22,7 @@ pub struct Access {
     /// The table, or the pattern of the key or path, such as `price:*`.
     pub collection: String,
     /// The columns and values that select a part of the collection. Without any, it may use all.
+    /// A secret value is `***` and a number, which is the same wherever a run uses that value.
     pub keys: Vec<(String, String)>,
     /// Whether the caller learns something about the data.
     pub reads: bool,
@@ -49,6 +50,8 @@ struct Summary {
     name: String,
     /// Whether it has found nothing, or its condition has failed.
     is_empty: bool,
+    /// Whether a commit can be named after it.
+    names_commit: bool,
     accesses: Vec<Access>,
 }
 
@@ -87,7 +90,12 @@ impl Boundary {
 /// Returns the accesses of a call. One that has failed has none.
 #[must_use]
 pub fn of(call: &Call) -> Vec<Access> {
-    summarize(call).map(|summary| summary.accesses).unwrap_or_default()
+    let Some(masked) = summarize(call) else { return Vec::new() };
+
+    // The site follows from the masked text, in which the keys of a command may be missing.
+    let words = Vec::from_iter(call.words.iter().map(|word| word.text.as_str()));
+    let whole = words.split_first().and_then(|(name, rest)| keys::summarize(call, name, rest));
+    whole.unwrap_or(masked).accesses
 }
 
 /// Returns the *site* of one of the calls: a name without values, such as `UPDATE wallet`,
@@ -108,7 +116,7 @@ pub fn site(calls: &[Call], index: usize) -> Option<String> {
         .filter(|it| it.connection == call.connection)
         .take_while(|it| Boundary::of(it).is_none())
         .filter_map(summarize)
-        .find(|summary| summary.accesses.iter().any(|access| access.writes))?;
+        .find(|summary| summary.names_commit)?;
     Some(format!("COMMIT of {}", write.name))
 }
 
@@ -146,7 +154,12 @@ fn summarize_http(call: &Call, method: &str, target: &str) -> Summary {
         writes: !is_read && !is_refused,
         expires_ms: None,
     };
-    Summary { name: format!("{method} {pattern}"), is_empty: is_refused, accesses: vec![access] }
+    Summary {
+        name: format!("{method} {pattern}"),
+        is_empty: is_refused,
+        names_commit: access.writes,
+        accesses: vec![access],
+    }
 }
 
 fn is_id(segment: &str) -> bool {

@@ -57,3 +57,24 @@ fn a_command_without_its_arguments_has_no_access() {
         assert!(of(&decode(&[(command, "+OK")])[0]).is_empty(), "{command}");
     }
 }
+
+#[test]
+fn a_masked_key_is_matched_without_being_kept() {
+    let calls = decode(&[
+        ("SET|token:x7a|hunter2|NX|EX|5", "+OK"),
+        ("GET|token:x7b", "$-1"),
+        ("DEL|token:x7b|token:x7a", ":1"),
+        ("SADD|tokens|secret-hunter2", ":1"),
+    ]);
+    let accesses = Vec::from_iter(calls.iter().flat_map(of));
+    let keys = accesses.iter().map(|access| access.keys.last().unwrap().1.as_str());
+    assert_eq!(
+        Vec::from_iter(keys),
+        ["token ***1", "token ***3", "token ***3", "token ***1", "***4"]
+    );
+    assert_eq!((&*accesses[0].collection, accesses[0].expires_ms), ("token", Some(5_000)));
+    assert_eq!(site(&calls, 1).unwrap(), "GET token (empty)");
+
+    let saved = format!("{calls:?} {accesses:?}");
+    assert!(!saved.contains("x7") && !saved.contains("hunter"), "{saved}");
+}

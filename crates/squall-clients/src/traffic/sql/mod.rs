@@ -11,11 +11,13 @@ mod secrets;
 #[cfg(test)]
 mod tests;
 mod tokens;
+mod uses;
 
 pub(super) use self::query::Query;
 pub(super) use self::results::{QueryResult, Rows};
 pub(super) use self::secrets::Secrecy;
 pub(super) use self::tokens::{Dialect, count_parameters};
+pub(super) use self::uses::{Action, Key, TableUse};
 
 /// A statement with its parameters filled in. Names are in lower case, and are not qualified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -31,7 +33,7 @@ pub struct Statement {
     pub assignments: Vec<Field>,
     /// The columns in `WHERE`. Only `=` and `IN` give literals, and only outside `OR`.
     pub conditions: Vec<Field>,
-    /// The functions that a `SELECT` list calls.
+    /// The functions that a `SELECT` list calls, or the procedure of a `CALL`.
     pub functions: Vec<String>,
     /// Its locking clause, or that of a subquery.
     pub lock: Lock,
@@ -41,6 +43,8 @@ pub struct Statement {
     pub is_upsert: bool,
     /// Whether it selects repeatable read or serializable isolation.
     pub sets_isolation: bool,
+    /// The tables with their keys. Those of a `WITH` clause belong to the main statement.
+    pub(super) uses: Vec<TableUse>,
 }
 
 /// The action of a [`Statement`].
@@ -70,6 +74,12 @@ pub enum Verb {
     /// Any other statement.
     #[default]
     Other,
+    /// `MERGE`.
+    Merge,
+    /// `CALL`.
+    Call,
+    /// `TRUNCATE`.
+    Truncate,
 }
 
 /// The lock that a [`Statement`] requests on the rows that it selects.

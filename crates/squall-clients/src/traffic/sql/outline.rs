@@ -5,6 +5,7 @@ use super::clauses::{
     parenthesized, split, take_name,
 };
 use super::tokens::Token;
+use super::uses::{Action, TableUse, find_uses};
 use super::{Field, Lock, Statement, Value, Verb};
 
 /// Conditions within more parentheses have unknown values.
@@ -65,13 +66,16 @@ impl<'a> Outline<'a> {
             statement.skips_locked = has_phrase(tokens, ["SKIP", "LOCKED"]);
             self.statements.push(statement);
         }
+
+        let main = self.statements.last_mut().expect("the main statement was just added");
+        add_uses(tokens, main);
     }
 
     fn read_statement(&mut self, tokens: Tokens<'a>) -> Statement {
         let verb = read_verb(tokens);
         let mut statement = Statement { verb, ..Statement::default() };
         // In `DELETE w FROM wallet w`, the name after the verb is only an alias.
-        if matches!(verb, Verb::Insert | Verb::Update | Verb::Lock) {
+        if matches!(verb, Verb::Insert | Verb::Update | Verb::Lock | Verb::Merge | Verb::Truncate) {
             statement.tables.extend(take_table(&tokens[1..]).map(|(name, _)| name));
         }
 
@@ -79,6 +83,10 @@ impl<'a> Outline<'a> {
             Verb::Select => self.read_selection(tokens, &mut statement),
             Verb::Insert => self.read_insertion(tokens, &mut statement),
             Verb::Update | Verb::Delete => {}
+            Verb::Call => {
+                statement.functions.extend(take_name(&tokens[1..]).map(|(name, _)| name));
+                return statement;
+            }
             _ => {
                 let levels = ["SERIALIZABLE", "REPEATABLE"];
                 let mut texts = tokens.iter().map(|it| it.contents().to_ascii_uppercase());
@@ -200,6 +208,25 @@ impl<'a> Outline<'a> {
     }
 }
 
+/// Resolves the keys of a statement. A table that this misses is used as a whole.
+fn add_uses(tokens: Tokens<'_>, statement: &mut Statement) {
+    let is_write =
+        statement.verb.is_write() || matches!(statement.verb, Verb::Merge | Verb::Truncate);
+    if !is_write && statement.verb != Verb::Select {
+        return;
+    }
+
+    let mut uses = find_uses(tokens);
+    let lacks_write = is_write && uses.iter().all(|known| known.action == Action::Read);
+    for (index, table) in statement.tables.iter().enumerate() {
+        let action = if lacks_write && index == 0 { Action::Change } else { Action::Read };
+        if action == Action::Change || uses.iter().all(|known| known.table != *table) {
+            uses.push(TableUse { table: table.clone(), action, ..TableUse::default() });
+        }
+    }
+    statement.uses = uses;
+}
+
 fn read_verb(tokens: Tokens<'_>) -> Verb {
     let first = tokens.iter().find(|it| !it.is("(")).map(Token::name).unwrap_or_default();
     let has = |keyword| find(tokens, &[keyword]).is_some();
@@ -208,6 +235,9 @@ fn read_verb(tokens: Tokens<'_>) -> Verb {
         "insert" | "replace" => Verb::Insert,
         "update" => Verb::Update,
         "delete" => Verb::Delete,
+        "merge" => Verb::Merge,
+        "call" => Verb::Call,
+        "truncate" => Verb::Truncate,
         "begin" => Verb::Begin,
         "start" if has("TRANSACTION") => Verb::Begin,
         "commit" | "rollback" if has("PREPARED") => Verb::Other,

@@ -4,7 +4,7 @@ use super::clauses::has_phrase;
 use super::outline::Outline;
 use super::secrets::{Secrecy, find_secrets};
 use super::tokens::{Dialect, Kind, Token, tokenize};
-use super::{Statement, Verb};
+use super::{Statement, Value, Verb};
 use crate::traffic::CallKind;
 use crate::traffic::text::{
     MASK, bound, describe_or_size, describe_payload, mask_secrets, one_line,
@@ -41,6 +41,12 @@ impl Query {
             }
         }
 
+        // A secret still selects rows. A value that a decoder has masked in part does not.
+        let hidden = Vec::from_iter(secrets.values.iter().map(|at| tokens[*at].contents()));
+        for (at, value) in secrets.values.iter().zip(&hidden) {
+            shown[*at].secret = (tokens[*at].value() != Value::Unknown).then_some(value.as_str());
+        }
+
         // The statements are saved too, so they must not have the secrets either.
         let is_masked = replacements.iter().any(Option::is_some);
         let statements =
@@ -51,7 +57,7 @@ impl Query {
             statements,
             results: secrets.results,
             names_secret: secrets.are_named || is_masked,
-            secrets: secrets.values.iter().map(|at| tokens[*at].contents()).collect(),
+            secrets: hidden,
         }
     }
 

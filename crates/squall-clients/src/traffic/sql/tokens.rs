@@ -38,6 +38,8 @@ pub(super) struct Token<'a> {
     pub(super) index: usize,
     /// Whether white space or a comment precedes it.
     pub(super) follows_space: bool,
+    /// The value that its text masks.
+    pub(super) secret: Option<&'a str>,
     /// Whether a backslash in this string starts an escape.
     has_escapes: bool,
 }
@@ -51,7 +53,7 @@ impl<'a> Token<'a> {
             _ if ["NULL", "true", "false"].contains(&text) => Kind::Word,
             _ => Kind::Opaque,
         };
-        Self { kind, text, index: 0, follows_space: false, has_escapes: false }
+        Self { kind, text, index: 0, follows_space: false, secret: None, has_escapes: false }
     }
 
     /// Returns whether it is this keyword or symbol.
@@ -140,7 +142,7 @@ pub(super) fn tokenize<'a>(sql: &'a str, dialect: Dialect, values: &'a [String])
         let index = tokens.len();
         tokens.push(match value {
             Some(value) => Token { index, follows_space, ..Token::of_value(value) },
-            None => Token { kind, text, index, follows_space, has_escapes },
+            None => Token { kind, text, index, follows_space, secret: None, has_escapes },
         });
         rest = after;
         follows_space = false;
