@@ -3,6 +3,8 @@
 mod keys;
 mod rows;
 #[cfg(test)]
+mod sql_tests;
+#[cfg(test)]
 mod tests;
 
 use super::sql::Verb;
