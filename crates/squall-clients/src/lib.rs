@@ -38,6 +38,7 @@ use squall_node::{Refusal, code};
 pub use self::http::get as http_get;
 pub use self::http::mapping::{
     configure as configure_mapping, configure_for_operations as configure_mapping_for_operations,
+    configure_with_browser as configure_mapping_with_browser,
 };
 
 /// The name of the field and of the placeholder that stay the same when a request is retried.
@@ -113,6 +114,20 @@ pub trait Protocol: Send + Sync {
     fn reports_malformed_replies(&self) -> bool {
         false
     }
+
+    /// Returns whether its clients must [log in](Protocol::log_in).
+    fn has_login(&self) -> bool {
+        false
+    }
+
+    /// Logs in on behalf of a future client. `index` counts up from 0. The error has the code
+    /// [`code::PRECONDITION_FAILED`] if another attempt would not help.
+    fn log_in(&self, _target: Target, _index: usize) -> Pending<'_, ()> {
+        Box::pin(async { Ok(()) })
+    }
+
+    /// Lets another client take over the login of one that sends no more requests.
+    fn release_client(&self, _client: &str) {}
 
     /// Creates a session, which connects when it needs to.
     fn new_session(&self, target: Target) -> Box<dyn Session>;

@@ -4,16 +4,17 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use hyper::Method;
-use hyper::header::{HeaderName, HeaderValue};
-use serde_json::{Value, json};
+use hyper::header::HeaderValue;
+use serde_json::Value;
 use squall_config::{Entry, Error, template};
-use squall_terminal::suggestions::unknown_name_message;
 use squall_workload::operations::{ArgumentSpec, OperationSpec};
 
-use super::response::{self, StatusCase, StatusOutcome, example_mapping};
-use super::session::{MappedSession, STRING_SUFFIX};
-use crate::{Capabilities, Protocol, REQUEST_ID, Session, Target};
+use super::HttpClient;
+use super::browser::{Browsers, Settings, Tab};
+use super::response::{StatusOutcome, example_mapping};
+use super::route::{BodyTemplate, References, Route, STRING_SUFFIX};
+use super::session::MappedSession;
+use crate::{Capabilities, Pending, Protocol, Session, Target};
 
 /// The workloads that can be mapped, and their request types.
 const WORKLOADS: &[(&str, &[RequestType<'_>])] = &[
@@ -88,13 +89,24 @@ pub(super) struct RequestType<'a> {
     pub(super) name: &'a str,
     is_required: bool,
     /// The request fields that the server must receive.
-    inputs: &'a [&'a str],
+    pub(super) inputs: &'a [&'a str],
     /// The request fields that a mapping may leave out.
-    optional_inputs: &'a [&'a str],
+    pub(super) optional_inputs: &'a [&'a str],
     /// The fields of a successful response.
     pub(super) outputs: &'a [&'a str],
     /// Whether the cluster file defines it. Its result may then have any other fields too.
     pub(super) is_custom: bool,
+}
+
+impl<'a> RequestType<'a> {
+    /// Describes a request that a cluster file defines.
+    pub(super) const fn custom(
+        name: &'a str,
+        inputs: &'a [&'a str],
+        outputs: &'a [&'a str],
+    ) -> Self {
+        Self { name, is_required: true, inputs, optional_inputs: &[], outputs, is_custom: true }
+    }
 }
 
 type FieldNames = &'static [&'static str];
@@ -115,37 +127,47 @@ const fn optional_request_type(
     RequestType { is_required: false, ..required_request_type(name, inputs, outputs) }
 }
 
-/// The mapping of one request type.
-pub(super) struct Route {
-    pub(super) method: Method,
-    pub(super) path: String,
-    pub(super) headers: Vec<(HeaderName, String)>,
-    pub(super) body: BodyTemplate,
-    pub(super) statuses: BTreeMap<u16, Vec<StatusCase>>,
-    /// Whether the request type is the cluster file's own, whose results are recorded unchanged.
-    pub(super) is_custom: bool,
-}
-
-/// The template of a request body.
-pub(super) enum BodyTemplate {
-    Text(String),
-    Json(Value),
+/// What all sessions of a mapping share.
+pub(super) struct Routes {
+    pub(super) by_type: BTreeMap<String, Route>,
+    /// The value of each placeholder `env.NAME`.
+    pub(super) variables: BTreeMap<String, String>,
+    /// `None` if the clients keep no cookies.
+    pub(super) browsers: Option<Browsers>,
 }
 
 struct Mapping {
-    routes: Arc<BTreeMap<String, Route>>,
+    routes: Arc<Routes>,
     /// The optional fields that the routes pass on.
     optional_fields: Vec<String>,
 }
 
 impl Protocol for Mapping {
     fn capabilities(&self) -> Capabilities {
-        let functions = Some(self.routes.keys().cloned().collect());
+        let functions = Some(self.routes.by_type.keys().cloned().collect());
         Capabilities { functions, fields: Some(self.optional_fields.clone()) }
     }
 
     fn new_session(&self, target: Target) -> Box<dyn Session> {
         Box::new(MappedSession::new(Arc::clone(&self.routes), target))
+    }
+
+    fn has_login(&self) -> bool {
+        self.routes.browsers.as_ref().is_some_and(Browsers::has_login)
+    }
+
+    fn log_in(&self, target: Target, index: usize) -> Pending<'_, ()> {
+        Box::pin(async move {
+            let Some(browsers) = &self.routes.browsers else { return Ok(()) };
+            browsers.prepare_profile(index, target.node);
+            Tab::new(browsers, &mut HttpClient::new(target), index).log_in().await
+        })
+    }
+
+    fn release_client(&self, client: &str) {
+        if let Some(browsers) = &self.routes.browsers {
+            browsers.release_profile(client);
+        }
     }
 }
 
@@ -154,11 +176,7 @@ impl Protocol for Mapping {
 /// # Errors
 /// Fails if the mapping is invalid, or would not give the checker what it needs.
 pub fn configure(table: &Entry, workload: &str) -> Result<Box<dyn Protocol>, Error> {
-    let Some((_, functions)) = WORKLOADS.iter().find(|(name, _)| *name == workload) else {
-        let known = WORKLOADS.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
-        return Err(table.error(format!("{workload} needs an adapter; http supports: {known}")));
-    };
-    configure_routes(table, functions, &format!("the {workload} workload"))
+    configure_with_browser(table, None, workload, &[])
 }
 
 /// Reads the mapping for the operations that a cluster file defines.
@@ -169,21 +187,41 @@ pub fn configure_for_operations(
     table: &Entry,
     operations: &[OperationSpec],
 ) -> Result<Box<dyn Protocol>, Error> {
+    configure_operations(table, None, operations)
+}
+
+/// Reads a mapping and its `browser` table. Any `operations` replace the workload.
+///
+/// # Errors
+/// Fails if one of the tables is invalid.
+pub fn configure_with_browser(
+    table: &Entry,
+    browser: Option<&Entry>,
+    workload: &str,
+    operations: &[OperationSpec],
+) -> Result<Box<dyn Protocol>, Error> {
+    if !operations.is_empty() {
+        return configure_operations(table, browser, operations);
+    }
+    let Some((_, functions)) = WORKLOADS.iter().find(|(name, _)| *name == workload) else {
+        let known = WORKLOADS.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
+        return Err(table.error(format!("{workload} needs an adapter; http supports: {known}")));
+    };
+    configure_routes(table, browser, functions, &format!("the {workload} workload"))
+}
+
+fn configure_operations(
+    table: &Entry,
+    browser: Option<&Entry>,
+    operations: &[OperationSpec],
+) -> Result<Box<dyn Protocol>, Error> {
     operations.iter().try_for_each(|operation| check_header_values(table, operation))?;
     let fields = |operation| (argument_names(operation), required_results(operation, operations));
     let fields: Vec<_> = operations.iter().map(fields).collect();
-    let request_types = operations.iter().zip(&fields).map(|(operation, (inputs, outputs))| {
-        let name = &operation.name;
-        RequestType {
-            name,
-            is_required: true,
-            inputs,
-            optional_inputs: &[],
-            outputs,
-            is_custom: true,
-        }
+    let request_types = (operations.iter().zip(&fields)).map(|(operation, (inputs, outputs))| {
+        RequestType::custom(&operation.name, inputs, outputs)
     });
-    configure_routes(table, &request_types.collect::<Vec<_>>(), "the table operations")
+    configure_routes(table, browser, &request_types.collect::<Vec<_>>(), "the table operations")
 }
 
 /// Checks that the headers of an operation's route can carry every value of its arguments.
@@ -227,98 +265,57 @@ fn required_results<'o>(source: &OperationSpec, all: &'o [OperationSpec]) -> Vec
 
 fn configure_routes(
     table: &Entry,
+    browser: Option<&Entry>,
     functions: &[RequestType<'_>],
     owner: &str,
 ) -> Result<Box<dyn Protocol>, Error> {
     table.check_known_keys(&functions.iter().map(|function| function.name).collect::<Vec<_>>())?;
-    let (mut routes, mut optional_fields) = (BTreeMap::new(), Vec::new());
+    let mut references = References { has_users: browser.is_some(), ..References::default() };
+    let settings = browser.map(|table| Settings::parse(table, &mut references)).transpose()?;
+
+    let mut by_type = BTreeMap::new();
+    let mut optional_fields = Vec::new();
     for function in functions {
         let name = function.name;
-        match table.get(name) {
-            Some(entry) => {
-                routes.insert(name.to_owned(), parse_route(entry, function, &mut optional_fields)?);
-            }
-            None if function.is_required => {
+        let Some(entry) = table.get(name) else {
+            if function.is_required {
                 return Err(table.error(format!("{owner} needs http.{name}")));
             }
-            None => {}
-        }
+            continue;
+        };
+        let route = Route::parse(entry, function, &mut references)?;
+        check_route(entry, function, &route)?;
+        let passed = function.optional_inputs.iter().map(|name| (*name).to_owned());
+        optional_fields.extend(passed.filter(|name| route.placeholders.contains(name)));
+        by_type.insert(name.to_owned(), route);
     }
-    Ok(Box::new(Mapping { routes: Arc::new(routes), optional_fields }))
+
+    // Cookies would change the runs of a file that uses none of a browser's features.
+    let has_form =
+        |route: &Route| route.page.is_some() || matches!(route.body, BodyTemplate::Form(_));
+    let is_browser =
+        settings.is_some() || !references.earlier.is_empty() || by_type.values().any(has_form);
+    let variables = references.variables.clone();
+    let browsers = is_browser.then(|| Browsers::new(settings.unwrap_or_default(), references));
+    let routes = Arc::new(Routes { by_type, variables, browsers });
+    Ok(Box::new(Mapping { routes, optional_fields }))
 }
 
-/// Reads a route, and adds the optional fields that it passes on to `fields`.
-fn parse_route(
-    entry: &Entry,
-    function: &RequestType<'_>,
-    fields: &mut Vec<String>,
-) -> Result<Route, Error> {
-    let request = entry.require("ask", "\"GET /items/{key}\"")?;
-    let text = request.text()?;
-    let parts =
-        text.trim().split_once(' ').map(|(method, path)| (method.to_uppercase(), path.trim()));
-    let parts = parts.and_then(|(method, path)| Some((method.parse().ok()?, path)));
-    let (method, path) =
-        parts.filter(|(_, path)| path.starts_with('/') && !path.contains(' ')).ok_or_else(
-            || request.error("ask must be a method and a path, such as \"GET /items/{key}\""),
-        )?;
-    let (path, body) = (path.to_owned(), BodyTemplate::Text(String::new()));
-    let (headers, statuses, is_custom) = (Vec::new(), BTreeMap::new(), function.is_custom);
-    let mut route = Route { method, path, headers, body, statuses, is_custom };
-    let mut used = BTreeSet::new();
-    for part in entry.table()? {
-        match (part.key.as_str(), part.key.parse()) {
-            (_, Ok(status @ 100..600)) => {
-                route.statuses.insert(status, response::parse_cases(part, function)?);
-                continue;
-            }
-            ("ask", _) => {}
-            ("body", _) => route.body = BodyTemplate::Json(part.json()),
-            ("text", _) => route.body = BodyTemplate::Text(part.text()?),
-            ("headers", _) => {
-                for header in part.table()? {
-                    let name =
-                        header.key.parse().map_err(|_| header.error("invalid header name"))?;
-                    route.headers.push((name, header.text()?));
-                }
-            }
-            (key, _) => {
-                let text = unknown_name_message("key", key, &["ask", "body", "text", "headers"]);
-                return Err(part.error(format!("{text}, or a status such as 200")));
-            }
-        }
-        check_placeholders(part, function, &mut used)?;
-    }
+/// Checks that a route passes on the request's fields, and can succeed.
+fn check_route(entry: &Entry, function: &RequestType<'_>, route: &Route) -> Result<(), Error> {
     let name = function.name;
     // A server may ignore `limit`, since a history is valid at any page size.
-    let is_missing = |input: &&&str| !used.contains(**input) && (is_custom || **input != "limit");
+    let is_missing = |input: &&&str| {
+        !route.placeholders.contains(**input) && (function.is_custom || **input != "limit")
+    };
     if let Some(missing) = function.inputs.iter().find(is_missing) {
         return Err(entry.error(format!("{name} must pass {{{missing}}} to the server")));
     }
-    if !route.statuses.values().flatten().any(|it| matches!(it.outcome, StatusOutcome::Success(_)))
-    {
-        return Err(entry
-            .error(format!("{name} needs a status for success: {}", example_mapping(function))));
-    }
-    fields.extend(
-        function.optional_inputs.iter().filter(|it| used.contains(**it)).map(|it| (*it).to_owned()),
-    );
-    Ok(route)
-}
 
-/// Checks the placeholders in all strings of an entry, and adds their names to `used`.
-fn check_placeholders(
-    entry: &Entry,
-    function: &RequestType<'_>,
-    used: &mut BTreeSet<String>,
-) -> Result<(), Error> {
-    let known = [function.inputs, function.optional_inputs, &["client", REQUEST_ID]].concat();
-    let mut record = |name: &str| {
-        let name = name.trim_end_matches(STRING_SUFFIX);
-        used.insert(name.to_owned());
-        known.contains(&name).then(String::new)
-    };
-    let filled =
-        super::session::render_json_template(&entry.json(), &mut |name| Some(json!(record(name)?)));
-    filled.map(drop).map_err(|name| entry.error(unknown_name_message("placeholder", &name, &known)))
+    let mut cases = route.statuses.values().flatten();
+    if !cases.any(|case| matches!(case.outcome, StatusOutcome::Success(_))) {
+        let example = example_mapping(function);
+        return Err(entry.error(format!("{name} needs a status for success: {example}")));
+    }
+    Ok(())
 }

@@ -1,8 +1,13 @@
 //! HTTP connections to a node.
 
+mod browser;
 mod escape;
+mod html;
 pub(crate) mod mapping;
+mod reply;
 mod response;
+mod route;
+mod selector;
 mod session;
 
 use std::collections::BTreeMap;
@@ -44,19 +49,18 @@ impl HttpClient {
         head: Builder,
         body: String,
     ) -> Result<(u16, Value), Refusal> {
-        self.send_following_redirects(head, body, &|_| false).await
+        let request = head.body(body).map_err(|error| refusal(code::MALFORMED_REQUEST, error))?;
+        let response = self.send_following_redirects(request, &|_| false).await?;
+        Ok((response.status().as_u16(), response.into_body()))
     }
 
     /// Sends a request, and repeats it wherever it is redirected, unless `is_mapped` gives the
     /// redirect's status another meaning.
     async fn send_following_redirects(
         &mut self,
-        head: Builder,
-        body: String,
+        mut request: Request<String>,
         is_mapped: &dyn Fn(u16) -> bool,
-    ) -> Result<(u16, Value), Refusal> {
-        let mut request =
-            head.body(body).map_err(|error| refusal(code::MALFORMED_REQUEST, error))?;
+    ) -> Result<Response<Value>, Refusal> {
         let mut address = self.target.node_address();
         for _ in 0..=REDIRECTS_MAX {
             let response = self.send_once(address, request.clone()).await?;
@@ -68,7 +72,7 @@ impl HttpClient {
                 Some(location) => {
                     (address, *request.uri_mut()) = self.resolve_redirect(location, address)?;
                 }
-                None => return Ok((status, response.into_body())),
+                None => return Ok(response),
             }
         }
         Err(unavailable_error(format!("redirected more than {REDIRECTS_MAX} times")))

@@ -7,6 +7,8 @@ use squall_terminal::suggestions::unknown_name_message;
 use squall_workload::operations::{MESSAGE_FIELDS, check_name};
 
 use super::mapping::RequestType;
+use super::reply::{Reply, Source};
+use super::selector::{Selector, parse_source};
 use crate::to_plain_text;
 
 /// The errors that a status can stand for.
@@ -26,8 +28,8 @@ const CONDITION_KEYS: [&str; 3] = ["when", "has", "contains"];
 
 /// The meaning of a status.
 pub(super) enum StatusOutcome {
-    /// Success. Each field of the result has a JSON pointer, or a list of pointers to zip.
-    Success(Vec<(String, Value)>),
+    /// Success. Holds the fields of the result.
+    Success(Vec<(String, Selector)>),
     Error(u64),
 }
 
@@ -38,23 +40,34 @@ pub(super) struct StatusCase {
 }
 
 enum BodyCondition {
-    /// The value at this JSON pointer equals the given one.
-    Equals(String, Value),
-    /// There is a value other than null at this JSON pointer.
-    Exists(String),
+    /// The value at this place equals the given one.
+    Equals(Source, Value),
+    /// There is a value other than null at this place.
+    Exists(Source),
     /// The body contains this text.
     Contains(String),
 }
 
 impl StatusCase {
-    pub(super) fn matches(&self, body: &Value) -> bool {
+    pub(super) fn matches(&self, reply: &Reply) -> bool {
         self.conditions.iter().all(|condition| match condition {
             // Servers differ in whether they quote numbers.
             BodyCondition::Equals(at, value) => {
-                body.pointer(at).is_some_and(|it| to_plain_text(it) == to_plain_text(value))
+                reply.get(at).is_some_and(|found| to_plain_text(&found) == to_plain_text(value))
             }
-            BodyCondition::Exists(at) => body.pointer(at).is_some_and(|it| !it.is_null()),
-            BodyCondition::Contains(text) => to_plain_text(body).contains(text),
+            BodyCondition::Exists(at) => reply.get(at).is_some_and(|found| !found.is_null()),
+            BodyCondition::Contains(text) => to_plain_text(&reply.body).contains(text),
+        })
+    }
+
+    pub(super) const fn has_conditions(&self) -> bool {
+        !self.conditions.is_empty()
+    }
+
+    /// Returns whether it applies only to a redirect with a certain destination.
+    pub(super) fn tests_location(&self) -> bool {
+        self.conditions.iter().any(|condition| {
+            matches!(condition, BodyCondition::Equals(Source::Header(name), _) if name == "location")
         })
     }
 }
@@ -73,13 +86,10 @@ pub(super) fn parse_cases(
         }
         let mut conditions = Vec::new();
         for test in entry.get("when").map(Entry::table).transpose()?.unwrap_or_default() {
-            conditions.push(BodyCondition::Equals(
-                validate_pointer(test, test.key.clone())?,
-                test.json(),
-            ));
+            conditions.push(BodyCondition::Equals(parse_source(test, &test.key)?, test.json()));
         }
         if let Some(has) = entry.get("has") {
-            conditions.push(BodyCondition::Exists(validate_pointer(has, has.text()?)?));
+            conditions.push(BodyCondition::Exists(parse_source(has, &has.text()?)?));
         }
         conditions.extend(
             entry.get("contains").map(Entry::text).transpose()?.map(BodyCondition::Contains),
@@ -93,15 +103,6 @@ pub(super) fn parse_cases(
 pub(super) fn example_mapping(function: &RequestType<'_>) -> String {
     let fields: Vec<_> = function.outputs.iter().map(|it| format!(" {it} = \"/{it}\"")).collect();
     format!("200 = {{{}{}}}", fields.join(","), if fields.is_empty() { "" } else { " " })
-}
-
-fn validate_pointer(entry: &Entry, text: String) -> Result<String, Error> {
-    if text.is_empty() || text.starts_with('/') {
-        return Ok(text);
-    }
-    Err(entry.error(format!(
-        "{text:?} is not a JSON pointer; write \"/{text}\", or \"\" for the whole body"
-    )))
 }
 
 fn parse_error_name(entry: &Entry) -> Result<StatusOutcome, Error> {
@@ -141,8 +142,6 @@ fn parse_outcome(
             entry.error(format!("the result needs {missing}: {}", example_mapping(function)))
         );
     }
-    for part in fields.iter().copied().flat_map(Entry::list) {
-        validate_pointer(part, part.text()?)?;
-    }
-    Ok(StatusOutcome::Success(fields.iter().map(|it| (it.key.clone(), it.json())).collect()))
+    let selectors = fields.iter().map(|field| Ok((field.key.clone(), Selector::parse(field)?)));
+    Ok(StatusOutcome::Success(selectors.collect::<Result<_, Error>>()?))
 }

@@ -358,6 +358,13 @@ impl Simulation {
         self.state().now
     }
 
+    /// Returns the milliseconds since 1970, on a wall clock that no fault has skewed.
+    #[must_use]
+    pub fn wall_clock_ms(&self) -> u64 {
+        let state = self.state();
+        state.now.saturating_add(state.environment.wall_offset() / 1_000_000)
+    }
+
     /// Returns what [`Simulation::now_ms`] was when the load began.
     #[must_use]
     pub fn load_started_ms(&self) -> u64 {
