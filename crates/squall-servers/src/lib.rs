@@ -39,6 +39,7 @@ mod invariants;
 mod lifecycle;
 mod livelock;
 mod lockstep;
+mod logins;
 mod logs;
 mod numbering;
 mod placeholders;

@@ -116,6 +116,9 @@ impl Sessions {
 
     pub(crate) fn disconnect(&mut self, client: &str) {
         self.queues.retain(|(name, _), _| name != client);
+        if let Some(protocol) = self.connector.config.file.client.protocol() {
+            protocol.release_client(client);
+        }
     }
 
     /// Closes all connections, so that no final request goes to a server that has been replaced.

@@ -1,8 +1,8 @@
 //! Starts a cluster, and waits until it serves clients.
 //!
-//! The steps are: each node's `first` and `run`, its port, `setup`, the adapters, a harmless
-//! request to every node, the SDKs' set-up signal, a template's `first_` command, `check`, and the
-//! witnesses. Whatever is on the disks by then counts as synced.
+//! The steps are: each node's `first` and `run`, its port, `setup`, the logins or adapters, a
+//! harmless request to every node, the SDKs' set-up signal, a template's `first_` command, `check`,
+//! and the witnesses. Whatever is on the disks by then counts as synced.
 //!
 //! Each step has a limit in time, and a simulation also has one on messages; see `livelock.rs`.
 
@@ -36,7 +36,7 @@ use crate::antithesis::Sdk;
 use crate::assertions::Assertions;
 use crate::drivers::Drivers;
 use crate::faults::{CLOCK_SKEW, Clocks, LostResponses, Nemesis};
-use crate::file::{ClientChoice, Node, Script};
+use crate::file::{BROWSER, ClientChoice, Node, Script};
 use crate::host::Mailbox;
 use crate::lifecycle::RestartPolicy;
 use crate::lifecycle::{Restarts, StartOrder};
@@ -256,6 +256,7 @@ impl Startup<'_> {
         let late = || Error { line: 0, text: "the servers did not start".to_owned() }.into();
         self.wait_for_step(connector.wait_for_internal_ports(), late).await?;
         self.run_setup().await?;
+        self.log_in().await?;
         let abilities = match &config.file.client {
             ClientChoice::BuiltIn(protocol) => protocol.capabilities(),
             ClientChoice::Adapter(command) => self.start_adapters(command).await?,
@@ -313,6 +314,22 @@ impl Startup<'_> {
         let late = || unreachable!("the steps have limits");
         let result = self.wait_with_timeout(u64::MAX, connector.run_setup(), late).await?;
         result.map_err(|error| StartupError { log: Some(log), ..error.into() })
+    }
+
+    async fn log_in(&mut self) -> Result<(), StartupError> {
+        let connector = self.connector.clone();
+        let file = &connector.config.file;
+        let Some(protocol) = file.client.protocol().filter(|client| client.has_login()) else {
+            return Ok(());
+        };
+
+        let late = || unreachable!("the steps have limits");
+        let result = self.wait_with_timeout(u64::MAX, connector.log_in(protocol), late).await?;
+        result.map_err(|(node, error)| {
+            let line = file.settings.get(BROWSER).map_or(0, |table| table.line);
+            let text = escape_for_display(&error.text).to_string();
+            startup_error(line, text, &connector.machines.nodes()[node].log)
+        })
     }
 
     async fn prepare_drivers(&mut self) -> Result<Option<Rc<Drivers>>, StartupError> {

@@ -3,8 +3,8 @@
 use std::fmt;
 
 use squall_clients::{
-    CLIENTS, Pending, Protocol, SendOutcome, Session, Target, configure_mapping,
-    configure_mapping_for_operations, refusal,
+    CLIENTS, Pending, Protocol, SendOutcome, Session, Target, configure_mapping_with_browser,
+    refusal,
 };
 use squall_config::{Entry, Error};
 use squall_terminal::suggestions::unknown_name_message;
@@ -14,6 +14,8 @@ use super::{DRIVERS, Overrides, Script, TEMPLATE};
 
 /// The name of the client that the `http` table describes.
 const HTTP_CLIENT: &str = "http";
+/// The table that gives a mapping's clients a login and common headers.
+pub(crate) const BROWSER: &str = "browser";
 /// The workload for a mapping or an adapter, unless another is named.
 const DEFAULT_WORKLOAD: &str = "lin-kv";
 
@@ -61,6 +63,9 @@ pub(super) fn parse_client(
     overrides: Overrides<'_>,
     operations: &[OperationSpec],
 ) -> Result<(ClientChoice, String, Option<u16>), Error> {
+    if let (Some(browser), None) = (settings.get(BROWSER), settings.get(HTTP_CLIENT)) {
+        return Err(browser.error("browser needs a table named http, which maps requests"));
+    }
     let has_any = |keys: &[&str]| keys.iter().any(|key| settings.get(key).is_some());
     if has_any(&[DRIVERS, TEMPLATE])
         && !has_any(&["client", "workload", HTTP_CLIENT, OPERATIONS])
@@ -100,10 +105,8 @@ pub(super) fn parse_client(
             || entry.error("the http client needs a table named http, which maps requests");
         let workload = workload.unwrap_or_else(|| DEFAULT_WORKLOAD.to_owned());
         let table = settings.get(HTTP_CLIENT).ok_or_else(missing)?;
-        let mapping = match operations {
-            [] => configure_mapping(table, &workload)?,
-            _ => configure_mapping_for_operations(table, operations)?,
-        };
+        let browser = settings.get(BROWSER);
+        let mapping = configure_mapping_with_browser(table, browser, &workload, operations)?;
         return Ok((ClientChoice::BuiltIn(mapping), workload, None));
     }
     let client = CLIENTS.iter().find(|client| client.name == name);

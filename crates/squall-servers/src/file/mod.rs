@@ -21,7 +21,7 @@ use squall_terminal::exit::Failure;
 use squall_workload::operations::{OPERATIONS, OperationSpec};
 use squall_world::Plan;
 
-pub(crate) use self::client::ClientChoice;
+pub(crate) use self::client::{BROWSER, ClientChoice};
 pub(crate) use self::commands::FaultCommand;
 use self::drivers::{DRIVERS, DriverSettings, TEMPLATE};
 pub(crate) use self::drivers::{Driver, Role};
@@ -36,6 +36,7 @@ const COMMON_KEYS: &[&str] = &[
     OPERATIONS,
     "client",
     "http",
+    BROWSER,
     "setup",
     "check",
     "accept",

@@ -10,7 +10,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_perc
 use serde_json::Value;
 use squall_terminal::secrets::{is_secret_variable, register_value};
 
-use super::{ClusterFile, read_text};
+use super::{BROWSER, ClusterFile, read_text};
 
 const RANDOM_KEY_CHARS_MIN: usize = 16;
 /// The last words of settings that only describe a secret, such as `TOKEN_TTL`.
@@ -69,6 +69,10 @@ impl ClusterFile {
             secrets.add_embedded(&command.text);
         }
 
+        if let Some(browser) = self.settings.get(BROWSER) {
+            secrets.add_fields("", &browser.json());
+        }
+
         if let Some(compose) = &self.compose {
             for service in &compose.services {
                 secrets.add_service(compose.definition(&service.name));
@@ -93,6 +97,27 @@ impl Secrets {
         }
         for command in [&service["entrypoint"], &service["command"]] {
             self.add_embedded(&to_text(command));
+        }
+    }
+
+    /// Adds the secrets among the fields and headers of requests, such as a login's password.
+    fn add_fields(&mut self, name: &str, value: &Value) {
+        match value {
+            Value::Object(fields) => {
+                for (name, value) in fields {
+                    self.add_fields(name, value);
+                }
+            }
+            Value::Array(items) => {
+                for item in items {
+                    self.add_fields(name, item);
+                }
+            }
+            // A result's pointer and a placeholder only refer to a secret.
+            Value::String(text) if !text.starts_with('/') && !text.contains('{') => {
+                self.add_variable(name, text);
+            }
+            _ => {}
         }
     }
 
