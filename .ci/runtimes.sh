@@ -72,9 +72,9 @@ step_node_versions() {
   use_runtime node "$1"
   node --version
 
-  # Only recent versions run TypeScript directly.
+  # Only recent versions run TypeScript directly. All tests would run if their root matched.
   [[ $(node -p 'Boolean(process.features.typescript)') == true ]] ||
-    options=('--test-name-pattern=^(?!TypeScript)')
+    options=('--test-name-pattern=^(?!TypeScript|<root>)')
   for file in tests/debugger/node/*.test.mjs; do
     node "${options[@]}" "$file"
   done
