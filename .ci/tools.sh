@@ -111,6 +111,7 @@ install_test_programs() {
   unpacked_package prometheus usr/bin promtool
   # This is the last Gunicorn that watches its workers by the change time of a file.
   packages pip web-servers gunicorn==21.2.0 aiohttp
+  packages pip glide valkey-glide
 }
 
 # The servers of the examples of `squall new cluster`, besides Redis and beanstalkd.

@@ -679,3 +679,21 @@ fn nil_read_after_a_value_is_noted() {
         .assert_stdout_contains("1 read returned nil although the register had a value");
     shell.run("check gone.jsonl --nil-read initial").assert_code(1);
 }
+
+/// The compare-and-set cannot have taken effect, so it must not hide the register's value.
+#[test]
+fn a_pending_operation_does_not_make_the_reported_value_nil() {
+    let shell = Shell::new();
+    let lines = [
+        "0 invoke write 5",
+        "0 ok write 5",
+        "1 invoke cas [6,7]",
+        "1 info cas [6,7]",
+        "2 invoke read null",
+        "2 ok read 7",
+    ];
+    fs::write(shell.path("pending.jsonl"), to_json_events(&lines, None)).unwrap();
+
+    let ended = shell.run("check pending.jsonl");
+    ended.assert_code(1).assert_stdout_contains("client 2 read 7, but the value was 5");
+}

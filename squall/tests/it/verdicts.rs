@@ -14,6 +14,12 @@ fn held_exits_with_0() {
 }
 
 #[test]
+fn additions_that_are_retried_during_a_pause_are_no_violation() {
+    let line = "test -w g-counter --nemesis pause --retries 3 --rate 1 --time-limit 20 --seed 1";
+    Shell::new().run(line).assert_code(0).assert_last_line(HELD);
+}
+
+#[test]
 fn broken_exits_with_1_and_shows_what_clients_observed() {
     let shell = Shell::new();
     let sweep = shell.run(&format!("{EARLY_ACK_TEST} --seeds 0..100 --json"));

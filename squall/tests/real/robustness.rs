@@ -96,6 +96,28 @@ fn unmodified_redis_clients_work() {
     CommandOutput::from_output("GET", output).assert_code(0).assert_stdout_contains("hello");
 }
 
+#[test]
+#[ignore = "needs valkey-glide"]
+fn valkey_glide_connects_and_writes() {
+    const PROGRAM: &str = r#"
+import asyncio, sys, glide
+async def main():
+    address = glide.NodeAddress("127.0.0.1", int(sys.argv[1]))
+    settings = glide.GlideClientConfiguration([address], request_timeout=30_000)
+    client = await glide.GlideClient.create(settings)
+    await client.set("color", "green")
+    print(await client.get("color"))
+    await client.close()
+asyncio.run(main())
+"#;
+    let cluster = Cluster::new_started(1);
+    cluster.call(0, &[b"SET", b"warm", b"up"]);
+
+    let port = cluster.addresses()[0].port().to_string();
+    let output = Command::new("python3").args(["-c", PROGRAM, &port]).output().unwrap();
+    CommandOutput::from_output("glide", output).assert_code(0).assert_stdout_contains("b'green'");
+}
+
 /// Sends `requests` in one write, and returns everything received until the member closes the
 /// connection.
 pub(crate) fn exchange_bytes(address: SocketAddr, requests: &[u8], ends: bool) -> Vec<u8> {

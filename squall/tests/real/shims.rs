@@ -236,6 +236,21 @@ fn a_service_ignores_an_error() {
     assert!(!shell.read("store/latest/trace.jsonl").contains("understood here"));
 }
 
+/// JavaScript omits a field whose value is `undefined`.
+#[test]
+fn a_service_creates_a_key_for_a_cas_without_from() {
+    let statements = [
+        "if m['src'] == 'lin-kv': print('lin-kv sent', b['type'], file=sys.stderr); continue",
+        "cas = dict(type='cas', msg_id=1, key=line, to=0, create_if_not_exists=True)",
+        "if 'echo' in b: print(json.dumps(dict(src='n0', dest='lin-kv', body=cas)))",
+    ];
+    let shell = install_plain_echo(&statements.join("\n    "));
+
+    run(&shell, &format!("{SHORT_TEST} --bin ./node.py --clock virtual")).assert_code(0);
+    let log = shell.read("store/latest/node-logs/n0.log");
+    assert!(log.contains("lin-kv sent cas_ok") && !log.contains("lin-kv sent error"), "{log}");
+}
+
 #[test]
 fn a_hunt_reports_a_node_that_answers_nothing() {
     let shell = install_plain_echo(
