@@ -2,7 +2,7 @@
 //!
 //! **Internal to squall.**
 //!
-//! - [`cases`]: small third-party inputs with their expected results.
+//! - [`cases`]: a deprecated command that runs some of the tests.
 //! - [`checks`]: `verify`, which runs all checks, and `fix`, which applies automatic fixes.
 //! - [`dist`]: packages for people who have no Rust.
 //! - [`fuzz`]: short fuzzing runs.

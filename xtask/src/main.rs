@@ -130,13 +130,13 @@ enum Task {
     /// Checks that squall finds rare bugs planted in a program that uses a third-party library.
     /// Takes four minutes, and exits with 1 if they are missed.
     Control,
-    /// Runs small third-party inputs and compares the results with the expected ones. Exits with 1
-    /// if any differ.
+    /// Deprecated: runs the tests that have replaced these cases.
+    #[command(hide = true)]
     Cases {
         /// Run only the cases of this topic.
         #[arg(value_parser = cases::NAMES.to_vec())]
         topic: Option<String>,
-        /// Use the debug build.
+        /// Has no effect.
         #[arg(long)]
         quick: bool,
     },

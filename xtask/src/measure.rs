@@ -277,14 +277,10 @@ fn parse_instruction_count(report: &str) -> Option<u64> {
 /// # Errors
 /// Fails if the variable is not set.
 pub fn histories_dir() -> Result<PathBuf, Error> {
-    external_directory("HISTORIES_DIR", "third-party histories")
-}
-
-/// Returns the directory that `variable` names, whose `contents` are not part of the repository.
-pub(crate) fn external_directory(variable: &str, contents: &str) -> Result<PathBuf, Error> {
-    let unset = || Error::Usage(format!("set {variable} to the directory of {contents}"));
-    let path = PathBuf::from(std::env::var_os(variable).ok_or_else(unset)?);
-    path.canonicalize().map_err(|error| Error::Io(format!("{variable}={}", path.display()), error))
+    let unset = || Error::Usage("set HISTORIES_DIR to the directory of the histories".into());
+    let path = PathBuf::from(std::env::var_os("HISTORIES_DIR").ok_or_else(unset)?);
+    let unreadable = |error| Error::Io(format!("HISTORIES_DIR={}", path.display()), error);
+    path.canonicalize().map_err(unreadable)
 }
 
 /// A temporary directory that is removed on drop.
