@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
 import { serveCourse, serveSite } from './course.js';
@@ -99,7 +99,39 @@ async function breakVersionStore(page, { versionsDir }) {
   });
 }
 
+/** Stores a version's JSON where d5b41e5 stored it, without the current code. */
+async function storeAsReleased(page, { versionsDir }, json) {
+  const version = JSON.parse(json);
+  if (versionsDir) {
+    mkdirSync(join(versionsDir, LESSON), { recursive: true });
+    return writeFileSync(join(versionsDir, LESSON, `${version.id}.json`), json);
+  }
+
+  async function inPage([key, version]) {
+    const request = indexedDB.open('squall-versions', 1);
+    request.onupgradeneeded = () => request.result.createObjectStore('versions');
+    await new Promise((onsuccess, onerror) => Object.assign(request, { onsuccess, onerror }));
+    const transaction = request.result.transaction('versions', 'readwrite');
+    transaction.objectStore('versions').put(version, key);
+    await new Promise((oncomplete, onabort) => Object.assign(transaction, { oncomplete, onabort }));
+    request.result.close();
+  }
+  await page.evaluate(inPage, [[LESSON, 'python', version.id], version]);
+}
+
 for (const [engine, serve] of Object.entries(ENGINES)) {
+  // That release wrote the fixture, so it must never be regenerated.
+  test(`${engine}: a version of d5b41e5 can be restored`, async (t) => {
+    const json = readFileSync(new URL('fixtures/version-d5b41e5.json', import.meta.url), 'utf8');
+    const course = await serve(t);
+    const page = await openLesson(t, course);
+    await storeAsReleased(page, course, json);
+
+    await page.reload();
+    await restore(page, 'Before Reset', '# Grüße from an earlier release');
+    assert.deepEqual(page.troubles, []);
+  });
+
   test(`${engine}: Reset and a reload do not destroy the code, nor does a restore`, async (t) => {
     const page = await openLesson(t, await serve(t));
     await typeAndReset(page, WORK);

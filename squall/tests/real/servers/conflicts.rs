@@ -44,6 +44,16 @@ fn a_lost_update_is_provoked_and_shown_although_the_check_names_no_key() {
     assert_found(&counters("racy"), "--runs 3 --nemesis none", &parts);
 }
 
+/// That release wrote the plan, so never regenerate it. Only the project's path was replaced.
+#[test]
+fn a_plan_of_d5b41e5_still_holds_a_call_back() {
+    let shell = counters("racy");
+    fs::write(shell.path("bug.json"), include_str!("../../data/d5b41e5/holds.json")).unwrap();
+
+    let ended = shell.run("replay bug.json");
+    ended.assert_code(1).assert_stdout_contains("a copy differs");
+}
+
 #[test]
 #[ignore = "slow: hunts on simulated servers"]
 fn a_lock_expires_only_if_the_hunt_may_stall_its_holder() {

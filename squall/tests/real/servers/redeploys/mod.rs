@@ -85,6 +85,16 @@ fn a_redeploy_finds_a_volume_at_the_wrong_path() {
     hunt(&shell, "--runs 2 --nemesis redeploy").assert_code(0);
 }
 
+/// That release wrote the plan, so never regenerate it. Only the project's path was replaced.
+#[test]
+fn a_plan_of_d5b41e5_still_redeploys_its_service() {
+    let shell = project(&[("app", &server("/srv/db/items", "volumes: ['items:/srv/data']"))]);
+    fs::write(shell.path("bug.json"), include_str!("../../../data/d5b41e5/redeploy.json")).unwrap();
+
+    let ended = shell.run("replay bug.json");
+    ended.assert_code(1).assert_stdout_contains("outside its volumes: /srv/db/items");
+}
+
 #[test]
 #[ignore = "slow: several hunts"]
 fn a_stale_pid_file_names_the_restarted_server_itself() {
