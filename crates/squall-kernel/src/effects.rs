@@ -69,12 +69,16 @@ impl Caller<'_> {
     }
 
     pub(crate) fn report_effect(&mut self, before: EffectCounts, read_path: Vec<u8>) {
+        self.report(CallEffect { before, read_path, ..CallEffect::default() });
+    }
+
+    /// Adds the state of the thread to an effect, and waits until squall has inspected it.
+    pub(crate) fn report(&mut self, effect: CallEffect) {
         let Some(thread) = self.kernel.threads.get(&self.tid) else { return };
 
         let process = &self.kernel.processes[&self.pid];
         let [instruction, stack, frame, link] = self.host.pointers(self.tid, &thread.context);
         let effect = CallEffect {
-            before,
             after: self.kernel.effects.clone(),
             executable: process.executable.clone(),
             cwd: process.cwd.clone(),
@@ -82,13 +86,12 @@ impl Caller<'_> {
             stack,
             frame,
             link,
-            read_path,
             thread: self.tid,
             received_ns: match thread.serving {
                 Serving::Request { received_ns, .. } => received_ns,
                 _ => 0,
             },
-            ..CallEffect::default()
+            ..effect
         };
         self.host.await_inspection(self.tid, &thread.context, effect);
     }

@@ -441,6 +441,23 @@ wire! {
         thread: u32,
         /// The time at which the thread received the one request that it serves, or else 0.
         received_ns: u64,
+        /// Its use of SQLite, if that is the only reason for this report.
+        sqlite: Option<SqliteEvent>,
+    }
+}
+
+wire! {
+    /// A step in a program's use of SQLite; see `disk/sqlite.rs`.
+    enum SqliteEvent {
+        /// It has read the header of a database that it is opening.
+        Opened,
+        /// It has changed the lock at `start`. `kind` is as for `fcntl`, `header` is the start of
+        /// the file, and `data_path` its path in the data directory.
+        Locked { path: Vec<u8>, data_path: Option<Vec<u8>>, kind: u32, start: u64, header: Vec<u8> },
+        /// It has hit a breakpoint, with six arguments, a result and a float in its registers.
+        BreakpointHit { registers: Vec<u64> },
+        /// Another thread may run next, for the first time since a breakpoint was hit.
+        Switching,
     }
 }
 

@@ -37,6 +37,7 @@ mod processes;
 mod program;
 mod snapshot;
 mod spin;
+mod sqlite;
 mod state;
 mod system;
 mod transport;

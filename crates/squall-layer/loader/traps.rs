@@ -9,7 +9,7 @@ use super::arch::{self, PRCTL, RT_SIGACTION, Route, SETITIMER, SIGALTSTACK, Sign
 use super::host::RealProcess;
 use super::spin::{self, Progress};
 use super::state::{Local, PROCESS, Shared, with_shared};
-use super::{die, interception, processes, snapshot};
+use super::{die, interception, processes, snapshot, sqlite};
 
 const SIGILL: u32 = 4;
 const SIGTRAP: u32 = 5;
@@ -103,7 +103,7 @@ extern "C" fn handle(signal: u32, info: &SignalInfo, frame: &mut SignalFrame) {
         }
         _ if frame.recover_from_bad_address() => {}
         _ if IS_HANDLING.get() != 0 || info.code <= 0 => processes::exit_like(signal),
-        SIGTRAP if handle_breakpoint(frame) => {}
+        SIGTRAP if handle_breakpoint(frame) || sqlite::handle_breakpoint(frame) => {}
         SIGSEGV if arch::emulate_instruction(frame, info.code) => {}
         _ => serve(frame, |shared| shared.kernel.fault(signal, info.code, info.address)),
     }
@@ -151,6 +151,7 @@ fn serve(frame: &mut SignalFrame, report: impl FnOnce(&mut Shared)) {
     IS_HANDLING.set(1);
     frame.set_stepping(false);
     spin::reset();
+    sqlite::prepare_switch(frame);
     with_shared(report);
     loop {
         if with_shared(|shared| shared.snapshot.request.is_some()) {

@@ -142,7 +142,9 @@ impl Caller<'_> {
             return self.wait_restartably(Wait::Lock(conflict.owner));
         }
         require(lock.kind == F_UNLCK || self.kernel.disk.locks.len() < LOCKS_MAX, ENOLCK)?;
+        let (kind, bytes) = (lock.kind, lock.bytes.clone());
         self.kernel.set_lock(lock);
+        self.note_sqlite_lock(fd, kind, bytes);
         Ok(0)
     }
 

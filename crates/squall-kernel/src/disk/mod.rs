@@ -17,6 +17,7 @@ mod open;
 mod open_files;
 pub(crate) mod paths;
 mod snapshots;
+mod sqlite;
 mod status;
 pub(crate) mod system_files;
 mod times;

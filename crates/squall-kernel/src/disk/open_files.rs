@@ -74,6 +74,8 @@ impl Caller<'_> {
             self.publish_for_descriptor(fd, IN_ACCESS);
         }
 
+        self.note_sqlite_read(offset, buffers.len());
+
         // A database reads its pages by their offsets, and has its own locks.
         if self.kernel.config.reports_effects
             && offset.is_none()

@@ -17,8 +17,8 @@ pub(super) const RBX: usize = 11;
 pub(super) const RDX: usize = 12;
 pub(super) const RAX: usize = 13;
 pub(super) const RCX: usize = 14;
-const R8: usize = 0;
-const R9: usize = 1;
+pub(super) const R8: usize = 0;
+pub(super) const R9: usize = 1;
 const R10: usize = 2;
 const R11: usize = 3;
 const RBP: usize = 10;
@@ -118,6 +118,11 @@ impl SignalFrame {
     pub(crate) fn hash_registers(&mut self) -> u64 {
         let vectors = to_words::<32>(&self.floating_point()[XMM_REGISTERS..]);
         self.registers[..=RIP].iter().copied().chain(vectors).fold(0, mix)
+    }
+
+    /// Returns the bits of a call's first floating-point argument, or of its result.
+    pub(super) fn first_float(&mut self) -> u64 {
+        to_words::<1>(&self.floating_point()[XMM_REGISTERS..])[0]
     }
 
     /// Makes a copy from or to the program's memory fail, if that is what has faulted.

@@ -1,6 +1,7 @@
 //! The parts of the loader that are specific to x86-64.
 
 pub(crate) mod atomics;
+pub(crate) mod foreign_breakpoints;
 mod frame;
 mod instructions;
 
