@@ -76,6 +76,7 @@ pub use self::simulation::{
     Simulation, SimulationConfig, Snapshots, Storm, StormLimit, Transfer,
 };
 pub use self::source_lines::SourceLine;
+pub use self::source_lines::sqlite::{SqliteResult, SqliteStatement, SqliteValue};
 pub use squall_kernel::{DiskFailure, StallPoint};
 
 /// Maximum number of nodes. Their addresses must fit in one small network.

@@ -7,6 +7,7 @@ use squall_history::observations::Observation;
 use squall_kernel::{DiskEvent, Frame, SDK_STREAMS, Segment};
 
 use super::{Simulation, State};
+use crate::source_lines::sqlite::{self, SqliteStatement};
 use crate::source_lines::{CallSource, LineReader, SourceLine};
 
 /// The recording ends at this size.
@@ -60,6 +61,8 @@ pub enum FileAction {
     Remove,
     /// The application began to read the file.
     Read,
+    /// SQLite wrote a transaction to this database, or to its journal or log.
+    Transaction,
 }
 
 /// The kinds of [`Activity`].
@@ -90,6 +93,10 @@ pub enum ActivityKind {
     Redeploy(String),
     /// An [`Interceptor`](super::Interceptor) has delayed the preceding transfer.
     Held,
+    /// SQLite has executed a statement.
+    Sqlite(Box<SqliteStatement>),
+    /// A power loss has discarded the commits to this SQLite database that had these times.
+    LostCommits(String, Vec<u64>),
 }
 
 /// A part of a TCP stream.
@@ -125,7 +132,9 @@ pub(super) struct Recorder {
     /// The path of each node's open files.
     paths: BTreeMap<(usize, u64), String>,
     reads: usize,
-    pub(super) is_under_load: bool,
+    is_under_load: bool,
+    /// The length of `list` when the load began.
+    load_start: usize,
     /// One for each machine.
     pub(super) line_readers: Vec<LineReader>,
 }
@@ -134,7 +143,7 @@ fn head(bytes: &[u8], length_max: usize) -> Vec<u8> {
     bytes[..bytes.len().min(length_max)].to_vec()
 }
 
-fn display(path: &[u8]) -> String {
+pub(crate) fn display(path: &[u8]) -> String {
     if path.is_empty() { "the data directory".into() } else { String::from_utf8_lossy(path).into() }
 }
 
@@ -177,6 +186,7 @@ impl State {
         for (path, source) in recorder.line_readers[node].take_reads() {
             recorder.add_with_source(source, |it| it.add_read(self.now, node, display(&path)));
         }
+        recorder.line_readers[node].place_sqlite_events(recorder.list.len(), self.now);
     }
 
     pub(super) fn record_frame(&mut self, node: usize, frame: &Frame) {
@@ -207,6 +217,17 @@ impl State {
 impl Recorder {
     pub(super) fn new(line_readers: Vec<LineReader>) -> Self {
         Self { line_readers, ..Self::default() }
+    }
+
+    pub(super) const fn begin_load(&mut self) {
+        self.is_under_load = true;
+        self.load_start = self.list.len();
+    }
+
+    /// Returns the activity, with SQLite's statements and transactions in place of its files.
+    pub(super) fn finish(self) -> Vec<Activity> {
+        let observers = self.line_readers.into_iter().map(|reader| reader.sqlite).collect();
+        sqlite::fold(self.list, observers, self.load_start)
     }
 
     /// Gives the source to the activity that `add` records, if it records any.

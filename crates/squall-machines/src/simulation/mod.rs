@@ -48,6 +48,7 @@ use tokio::task::spawn_local;
 use tokio::time::{Instant, timeout_at};
 
 use self::activity::Recorder;
+pub(crate) use self::activity::display as display_data_path;
 pub use self::activity::{Activity, ActivityKind, FileAction, Transfer};
 pub(crate) use self::changed_files::PrivateDir;
 pub use self::changed_files::{ChangeKind, ChangedFiles, FileChange};
@@ -348,7 +349,7 @@ impl Simulation {
             Some(state.environment.snapshot_times_us.iter().map(to_ms).collect());
         state.signals.load_started_ms = state.now;
         if let Some(recorder) = &mut state.recorder {
-            recorder.is_under_load = true;
+            recorder.begin_load();
         }
     }
 
@@ -376,7 +377,7 @@ impl Simulation {
     #[must_use]
     pub fn take_activity(&self) -> Option<Vec<Activity>> {
         let mut state = self.state.borrow_mut();
-        let mut list = state.recorder.take()?.list;
+        let mut list = state.recorder.take()?.finish();
         if state.environment.reports_files {
             return Some(list);
         }

@@ -13,6 +13,7 @@ mod go;
 mod node;
 mod process;
 mod python;
+pub(crate) mod sqlite;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -23,6 +24,7 @@ use squall_kernel::{CallEffect, DiskEvent, EffectCounts, Segment};
 
 pub(crate) use self::files::SourceFiles;
 use self::process::Process;
+use crate::simulation::{Activity, ActivityKind};
 
 /// The number of the application's frames that are kept. The inner ones are often wrappers.
 const OWN_FRAMES_MAX: usize = 3;
@@ -93,6 +95,12 @@ pub(crate) struct CallSource {
     pub(crate) handler: Option<(u32, u64)>,
 }
 
+impl CallSource {
+    fn into_activity(self, at_ms: u64, node: usize, kind: ActivityKind) -> Activity {
+        Activity { at_ms, node, kind, file: None, lines: self.lines, handler: self.handler }
+    }
+}
+
 /// Reads the stacks of one machine during a turn, and then matches them with the turn's frames.
 pub(crate) struct LineReader {
     files: SourceFiles,
@@ -104,6 +112,7 @@ pub(crate) struct LineReader {
     reads: Vec<(EffectCounts, Vec<u8>, CallSource)>,
     /// The counts of the frames that have been matched.
     matched: EffectCounts,
+    pub(crate) sqlite: sqlite::Observer,
 }
 
 impl LineReader {
@@ -114,6 +123,7 @@ impl LineReader {
             calls: Vec::new(),
             reads: Vec::new(),
             matched: EffectCounts::default(),
+            sqlite: sqlite::Observer::default(),
         }
     }
 
@@ -126,29 +136,43 @@ impl LineReader {
 
     /// Reads the stack of a thread that is waiting within its call.
     pub(crate) fn inspect(&mut self, effect: &CallEffect) {
-        if self.programs.len() > PROCESSES_MAX {
-            self.programs.clear();
-        }
-        let program = self.programs.entry((effect.real_process, effect.executable.clone()));
-        let Some(program) = program.or_insert_with(|| Program::detect(effect.real_process)) else {
+        if let Some(event) = &effect.sqlite {
+            let mut observer = std::mem::take(&mut self.sqlite);
+            observer.observe(effect, event, &mut |at| self.find_source(at).unwrap_or_default());
+            self.sqlite = observer;
             return;
-        };
+        }
 
-        // The kernel keeps the root as an empty path.
-        let cwd = &Path::new("/").join(files::to_path(&effect.cwd));
-        let mut stack = Stack { files: &mut self.files, cwd, lines: Vec::new() };
-        program.runtime.walk(&program.process, effect, &mut stack);
-        let Some(innermost) = stack.lines.first() else { return };
-
-        // A goroutine may continue on any thread.
-        let has_handler = effect.received_ns != 0 && !innermost.file.ends_with(".go");
-        let handler = has_handler.then_some((effect.thread, effect.received_ns));
-        let source = CallSource { lines: stack.lines, handler };
+        let Some(source) = self.find_source(effect) else { return };
         if effect.read_path.is_empty() {
             self.calls.push((effect.before.clone()..effect.after.clone(), source));
         } else {
             self.reads.push((effect.before.clone(), effect.read_path.clone(), source));
         }
+    }
+
+    fn find_source(&mut self, effect: &CallEffect) -> Option<CallSource> {
+        if self.programs.len() > PROCESSES_MAX {
+            self.programs.clear();
+        }
+        let program = self.programs.entry((effect.real_process, effect.executable.clone()));
+        let program = program.or_insert_with(|| Program::detect(effect.real_process)).as_mut()?;
+
+        // The kernel keeps the root as an empty path.
+        let cwd = &Path::new("/").join(files::to_path(&effect.cwd));
+        let mut stack = Stack { files: &mut self.files, cwd, lines: Vec::new() };
+        program.runtime.walk(&program.process, effect, &mut stack);
+        let innermost = stack.lines.first()?;
+
+        // A goroutine may continue on any thread.
+        let has_handler = effect.received_ns != 0 && !innermost.file.ends_with(".go");
+        let handler = has_handler.then_some((effect.thread, effect.received_ns));
+        Some(CallSource { lines: stack.lines, handler })
+    }
+
+    /// Notes that SQLite's events before the turn's next frame precede the activity `index`.
+    pub(crate) fn place_sqlite_events(&mut self, index: usize, at_ms: u64) {
+        self.sqlite.place(&self.matched, index, at_ms);
     }
 
     /// Removes the reads that precede the turn's next frame, and returns their paths.

@@ -10,7 +10,7 @@ use object::{LittleEndian, Object, ObjectSegment, ObjectSymbol};
 
 /// A longer read fails, and a larger executable is not searched for symbols.
 const READ_BYTES_MAX: u64 = 64 << 20;
-const FILE_BYTES_MAX: u64 = 1 << 30;
+pub(super) const FILE_BYTES_MAX: u64 = 1 << 30;
 /// Programs have no higher address. Below it, adding an offset cannot overflow.
 const ADDRESS_MAX: u64 = 1 << 48;
 
@@ -86,6 +86,9 @@ pub(super) fn take_signed(table: &mut &[u8]) -> Option<i64> {
 pub(super) struct Mapping<'a> {
     pub(super) addresses: Range<u64>,
     pub(super) is_writable: bool,
+    pub(super) is_executable: bool,
+    /// The position of its start in the file.
+    pub(super) offset: u64,
     /// The file, or an empty string.
     pub(super) path: &'a str,
     pub(super) is_start_of_file: bool,
@@ -97,10 +100,14 @@ pub(super) fn mappings(maps: &str) -> impl Iterator<Item = Mapping<'_>> {
         let mut fields = line.split(' ');
         let (start, end) = fields.next()?.split_once('-')?;
         let path = line.find('/').map_or("", |at| &line[at..]);
+        let permissions = fields.next()?;
+        let offset = number(fields.next()?)?;
         Some(Mapping {
             addresses: number(start)?..number(end)?,
-            is_writable: fields.next()?.contains('w'),
-            is_start_of_file: number(fields.next()?)? == 0 && !path.is_empty(),
+            is_writable: permissions.contains('w'),
+            is_executable: permissions.contains('x'),
+            offset,
+            is_start_of_file: offset == 0 && !path.is_empty(),
             path,
         })
     })
