@@ -15,6 +15,7 @@ mod pseudonyms;
 mod recorded;
 mod redis;
 pub mod sql;
+mod sqlite;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -22,7 +23,7 @@ mod text;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 
-use squall_machines::Transfer;
+use squall_machines::{SqliteStatement, Transfer};
 
 use self::connection::Connection;
 pub use self::kinds::{CallKind, Outcome};
@@ -137,6 +138,7 @@ trait Protocol {
 pub struct Decoder {
     is_verbatim: bool,
     connections: BTreeMap<u64, Connection>,
+    sqlite: sqlite::Connections,
     calls: Vec<Call>,
     pseudonyms: Pseudonyms,
 }
@@ -160,7 +162,7 @@ impl Decoder {
         if self.calls.len() >= CALLS_MAX {
             return;
         }
-        let number = self.connections.len() as u64 + 1;
+        let number = self.unused_connection_number();
         let new = || Connection::new(number, self.is_verbatim);
         let connection = self.connections.entry(transfer.end / 2).or_insert_with(new);
         let known = self.calls.len();
@@ -173,6 +175,19 @@ impl Decoder {
                 self.pseudonyms.assign(value);
             }
         }
+    }
+
+    /// Adds a statement that SQLite has executed on `node`, as a call from that node to itself.
+    pub fn add_sqlite_statement(&mut self, mark: usize, node: usize, statement: &SqliteStatement) {
+        if self.calls.len() >= CALLS_MAX {
+            return;
+        }
+        let number = self.unused_connection_number();
+        self.sqlite.add_statement((mark, node), statement, number, &mut self.calls);
+    }
+
+    fn unused_connection_number(&self) -> u64 {
+        (self.connections.len() + self.sqlite.len()) as u64 + 1
     }
 
     /// Notes that `length` bytes have reached an end on `node`.

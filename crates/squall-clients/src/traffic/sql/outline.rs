@@ -150,8 +150,8 @@ impl<'a> Outline<'a> {
         }
 
         let is_mysql_upsert = has_phrase(tokens, ["DUPLICATE", "KEY"]);
-        statement.is_upsert =
-            is_mysql_upsert || has_phrase(tokens, ["DO", "UPDATE"]) || tokens[0].is("REPLACE");
+        let replaces = tokens[0].is("REPLACE") || has_phrase(tokens, ["REPLACE", "INTO"]);
+        statement.is_upsert = is_mysql_upsert || has_phrase(tokens, ["DO", "UPDATE"]) || replaces;
         if is_mysql_upsert {
             self.read_assignments(clause(tokens, &["UPDATE"]), statement);
         }
@@ -246,7 +246,7 @@ fn read_verb(tokens: Tokens<'_>) -> Verb {
         "rollback" | "abort" => Verb::Rollback,
         "savepoint" | "release" => Verb::Savepoint,
         "lock" => Verb::Lock,
-        "deallocate" | "discard" | "reset" | "set" | "show" | "use" => Verb::Session,
+        "deallocate" | "discard" | "pragma" | "reset" | "set" | "show" | "use" => Verb::Session,
         _ => Verb::Other,
     }
 }
@@ -263,6 +263,11 @@ fn read_lock(tokens: Tokens<'_>) -> Lock {
 }
 
 fn take_table(tokens: Tokens<'_>) -> Option<(String, Tokens<'_>)> {
+    // SQLite has `INSERT OR REPLACE`, `UPDATE OR FAIL` and so on.
+    let tokens = match tokens {
+        [or, _, rest @ ..] if or.is("OR") => rest,
+        _ => tokens,
+    };
     take_name(&tokens[tokens.iter().position(|it| !it.is_any(MODIFIERS))?..])
 }
 

@@ -1,7 +1,7 @@
 //! Splits SQL into tokens, and drops its comments.
 //!
 //! The rules are those of "Lexical Structure" in PostgreSQL's manual, and of "Language Structure"
-//! in MySQL's. The tokenizer of `sqlparser` cannot be built without that crate's whole parser.
+//! in MySQL's, and of SQLite's tokenizer. The tokenizer of `sqlparser` cannot be built without that crate's whole parser.
 
 use super::Value;
 use crate::traffic::text::MASK;
@@ -14,6 +14,33 @@ pub(crate) enum Dialect {
     Mysql,
     /// MySQL in the mode `NO_BACKSLASH_ESCAPES`.
     MysqlWithoutEscapes,
+    Sqlite,
+}
+
+impl Dialect {
+    const fn is_mysql(self) -> bool {
+        matches!(self, Self::Mysql | Self::MysqlWithoutEscapes)
+    }
+}
+
+/// The numbers of SQLite's parameters; see "Binding Values To Prepared Statements" in its manual.
+#[derive(Default)]
+struct SqliteNumbers<'a> {
+    highest: usize,
+    named: Vec<(&'a str, usize)>,
+}
+
+impl<'a> SqliteNumbers<'a> {
+    fn number_of(&mut self, parameter: &'a str) -> usize {
+        let explicit = parameter.strip_prefix('?').and_then(|digits| digits.parse().ok());
+        let known = self.named.iter().find(|(name, _)| *name == parameter).map(|named| named.1);
+        let number = explicit.or(known).unwrap_or(self.highest.saturating_add(1));
+        if known.is_none() && !parameter.starts_with('?') {
+            self.named.push((parameter, number));
+        }
+        self.highest = self.highest.max(number);
+        number
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -70,7 +97,7 @@ impl<'a> Token<'a> {
     }
 
     pub(super) fn name(&self) -> String {
-        self.text.trim_matches(['"', '`']).to_lowercase()
+        self.text.trim_matches(['"', '`', '[', ']']).to_lowercase()
     }
 
     /// Returns a string without its quotes and escapes, or else the whole token.
@@ -118,6 +145,7 @@ pub(crate) fn count_parameters(sql: &str, dialect: Dialect) -> usize {
 pub(super) fn tokenize<'a>(sql: &'a str, dialect: Dialect, values: &'a [String]) -> Vec<Token<'a>> {
     let mut tokens = Vec::new();
     let mut unused_values = values.iter();
+    let mut sqlite_numbers = SqliteNumbers::default();
     let mut follows_space = false;
     let mut rest = sql;
     while !rest.is_empty() {
@@ -132,6 +160,9 @@ pub(super) fn tokenize<'a>(sql: &'a str, dialect: Dialect, values: &'a [String])
         assert!(length > 0, "every token makes progress");
         let (text, after) = rest.split_at(length);
         let value = match kind {
+            Kind::Parameter if dialect == Dialect::Sqlite => {
+                sqlite_numbers.number_of(text).checked_sub(1).and_then(|index| values.get(index))
+            }
             Kind::Parameter if text == "?" => unused_values.next(),
             Kind::Parameter => {
                 text[1..].parse().ok().and_then(|number: usize| values.get(number.checked_sub(1)?))
@@ -152,7 +183,7 @@ pub(super) fn tokenize<'a>(sql: &'a str, dialect: Dialect, values: &'a [String])
 
 /// Returns the text after the white space or the comment with which it starts.
 fn skip_space(text: &str, dialect: Dialect) -> Option<&str> {
-    let is_mysql = dialect != Dialect::Postgres;
+    let is_mysql = dialect.is_mysql();
     let next_line = || text.trim_start_matches(|it| it != '\n');
     match text.as_bytes() {
         [first, ..] if first.is_ascii_whitespace() => Some(text.trim_ascii_start()),
@@ -162,7 +193,7 @@ fn skip_space(text: &str, dialect: Dialect) -> Option<&str> {
         // MySQL executes the contents of a comment such as `/*!50000 FOR UPDATE */`.
         [b'/', b'*', b'!', ..] if is_mysql => Some(text[3..].trim_start_matches(char::is_numeric)),
         [b'*', b'/', rest @ ..] if is_mysql && !rest.starts_with(b"*") => Some(&text[2..]),
-        [b'/', b'*', ..] => Some(skip_block_comment(text, !is_mysql)),
+        [b'/', b'*', ..] => Some(skip_block_comment(text, dialect == Dialect::Postgres)),
         _ => None,
     }
 }
@@ -182,11 +213,14 @@ fn skip_block_comment(text: &str, can_nest: bool) -> &str {
 
 /// Returns the kind and the length of the first token. An unclosed quote extends to the end.
 fn measure(text: &str, dialect: Dialect, has_escapes: bool) -> (Kind, usize) {
-    let is_mysql = dialect != Dialect::Postgres;
+    let is_mysql = dialect.is_mysql();
+    let is_sqlite = dialect == Dialect::Sqlite;
     let bytes = text.as_bytes();
     let span =
         |accepts: fn(u8) -> bool| 1 + bytes[1..].iter().take_while(|it| accepts(**it)).count();
-    if !is_mysql && let Some(quote) = dollar_quote(text) {
+    if dialect == Dialect::Postgres
+        && let Some(quote) = dollar_quote(text)
+    {
         let end = text[quote.len()..].find(quote);
         return (Kind::String, end.map_or(text.len(), |end| end + 2 * quote.len()));
     }
@@ -197,6 +231,11 @@ fn measure(text: &str, dialect: Dialect, has_escapes: bool) -> (Kind, usize) {
         [b'"' | b'`', ..] => (Kind::QuotedName, quoted_length(bytes, false)),
         [prefix, b'\'', ..] if b"benxBENX".contains(prefix) => {
             (Kind::String, 1 + quoted_length(&bytes[1..], has_escapes))
+        }
+        [b'[', ..] if is_sqlite => (Kind::QuotedName, text.find(']').map_or(1, |end| end + 1)),
+        [b'?', ..] if is_sqlite => (Kind::Parameter, span(|byte| byte.is_ascii_digit())),
+        [b':' | b'@' | b'$', next, ..] if is_sqlite && is_in_word(*next) => {
+            (Kind::Parameter, span(is_in_word))
         }
         [b'?', ..] if is_mysql => (Kind::Parameter, 1),
         [b'$', b'0'..=b'9', ..] if !is_mysql => (Kind::Parameter, span(|it| it.is_ascii_digit())),
