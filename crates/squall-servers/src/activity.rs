@@ -12,6 +12,7 @@ use squall_machines::{Activity, ActivityKind};
 use squall_terminal::secrets::mask_values_in_json;
 
 use crate::sources::Sources;
+use crate::sqlite::{Databases, describe_commits};
 
 /// The name of the file among a run's logs.
 pub const ACTIVITY_FILE: &str = squall_world::real::ACTIVITY_FILE;
@@ -47,10 +48,11 @@ impl ActivityLog<'_> {
         let mut partial_lines = vec![Vec::new(); self.nodes.len() + 1];
         let mut written = 0;
         let mut sources = Sources::default();
+        let databases = Databases::new(&self.list, self.nodes, self.origin_ms);
         for (index, activity) in self.list.iter().enumerate() {
             let is_guest = activity.node == self.nodes.len();
-            if is_guest && !matches!(activity.kind, ActivityKind::Sent(_) | ActivityKind::Failed(_))
-            {
+            let is_call = matches!(activity.kind, ActivityKind::Sent(_) | ActivityKind::Sqlite(_));
+            if is_guest && !is_call && !matches!(activity.kind, ActivityKind::Failed(_)) {
                 continue;
             }
             let mut lines = self.describe(activity, &mut partial_lines[activity.node]);
@@ -58,6 +60,7 @@ impl ActivityLog<'_> {
             {
                 let mut line = self.describe_call(call);
                 self.add_accesses(&mut line, call, accesses::site(&all_calls, position));
+                databases.complete(&mut line, activity);
                 lines.push(line);
             }
             let is_full = written > FILE_BYTES_MAX;
@@ -136,7 +139,8 @@ impl ActivityLog<'_> {
             let next = rest.iter().find(|it| end_of(it) != end_of(&rest[0]));
             next.is_some_and(|it| matches!(it.kind, ActivityKind::Held))
         };
-        if is_held(&call.request) || call.response.as_ref().is_some_and(is_held) {
+        let is_local = call.from == call.to;
+        if !is_local && (is_held(&call.request) || call.response.as_ref().is_some_and(is_held)) {
             line["held"] = true.into();
         }
     }
@@ -160,6 +164,9 @@ impl ActivityLog<'_> {
             ActivityKind::Killed(true) => line("crash", "loses power"),
             ActivityKind::Killed(false) => line("crash", "is killed"),
             ActivityKind::Discarded(text) => line("loss", text),
+            ActivityKind::LostCommits(database, times_ms) => {
+                line("loss", &describe_commits(database, times_ms, self.origin_ms))
+            }
             ActivityKind::Exited(text) => line("exit", text),
             ActivityKind::Redeploy(text) => line("redeploy", text),
             ActivityKind::Stalled(text) => line("stall", text),
@@ -211,6 +218,9 @@ pub(crate) fn decode_calls(mut decoder: Decoder, list: &[Activity]) -> Vec<Call>
 pub(crate) fn decode_activity(decoder: &mut Decoder, mark: usize, activity: &Activity) {
     match &activity.kind {
         ActivityKind::Sent(transfer) => decoder.add_transfer(mark, activity.node, transfer),
+        ActivityKind::Sqlite(statement) => {
+            decoder.add_sqlite_statement(mark, activity.node, statement);
+        }
         ActivityKind::Received(end, length) => {
             decoder.add_arrival(mark, activity.node, *end, *length);
         }

@@ -51,6 +51,7 @@ mod sessions;
 mod setup;
 mod simulated;
 mod sources;
+mod sqlite;
 mod startup;
 mod status;
 mod waits;
