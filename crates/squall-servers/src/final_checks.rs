@@ -35,9 +35,9 @@ impl Cluster {
             drivers.report(seen);
         }
         // The check precedes the final writes, which are not in its history.
-        if let Some(check) = &file.check {
+        if file.has_check() {
             let (attempts, finding) = match history {
-                Some(history) => connector.run_final_check(check, history).await,
+                Some(history) => connector.run_final_check(history).await,
                 None => (0, None),
             };
             seen.marks.push((real::CHECK_RUNS.to_owned(), attempts));

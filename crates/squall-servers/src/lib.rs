@@ -30,6 +30,7 @@ mod assertions;
 mod check;
 mod deprecated;
 mod drivers;
+mod expect;
 mod faults;
 mod file;
 mod final_checks;

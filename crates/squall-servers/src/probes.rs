@@ -43,8 +43,15 @@ impl Connector {
     ) -> Result<Value, Refusal> {
         // A server may deduplicate requests by their ids.
         self.probe_count.update(|count| count + 1);
-        let mut body =
-            serde_json::from_str(&request.body(self.probe_count.get())).unwrap_or_default();
+        let body = serde_json::from_str(&request.body(self.probe_count.get())).unwrap_or_default();
+        self.send_body(session, body).await
+    }
+
+    pub(crate) async fn send_body(
+        &self,
+        session: &mut dyn Session,
+        mut body: Value,
+    ) -> Result<Value, Refusal> {
         self.add_request_id("c0", &mut body);
         let response = async {
             match session.send(&body).await? {

@@ -139,7 +139,7 @@ impl Connector {
     }
 
     /// Returns a request of a read-only operation, unless it needs the result of another.
-    fn draw_read(&self, operation: &OperationSpec) -> Option<Request> {
+    pub(crate) fn draw_read(&self, operation: &OperationSpec) -> Option<Request> {
         let mut operation = operation.clone();
         operation.nodes.clear();
 

@@ -35,6 +35,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::antithesis::Sdk;
 use crate::assertions::Assertions;
 use crate::drivers::Drivers;
+use crate::expect::EXPECT;
 use crate::faults::{CLOCK_SKEW, Clocks, LostResponses, Nemesis};
 use crate::file::{BROWSER, ClientChoice, Node, Script};
 use crate::host::Mailbox;
@@ -279,7 +280,7 @@ impl Startup<'_> {
         self.try_check().await?;
         // A check may compare the data with the history, which lacks the witnesses.
         let may_have_faults = !plan.events.is_empty() || plan.boot().is_some();
-        let needs_witnesses = may_have_faults && config.file.check.is_none();
+        let needs_witnesses = may_have_faults && !config.file.has_check();
         let witnesses = match probes.as_ref().filter(|_| needs_witnesses) {
             Some(probes) => self.wait_for_requests(self.connector.write_witnesses(probes)).await?,
             None => Vec::new(),
@@ -345,10 +346,16 @@ impl Startup<'_> {
     /// Runs the file's check, if it has one, so that a mistake in it is not blamed on the servers.
     async fn try_check(&mut self) -> Result<(), StartupError> {
         let connector = self.connector.clone();
-        let Some(check) = &connector.config.file.check else { return Ok(()) };
-        let failed = |text: String| startup_error(check.line, text, &connector.check_log());
+        let file = &connector.config.file;
+        if !file.has_check() {
+            return Ok(());
+        }
+
+        let entry = file.settings.get("check").or(file.settings.get(EXPECT));
+        let line = entry.map_or(0, |entry| entry.line);
+        let failed = |text: String| startup_error(line, text, &connector.check_log());
         // The check has its own time limits.
-        let attempt = connector.run_initial_check(check);
+        let attempt = connector.run_initial_check();
         self.wait_with_timeout(u64::MAX, attempt, || failed(String::new())).await?.map_err(failed)
     }
 

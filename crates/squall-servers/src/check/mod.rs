@@ -1,4 +1,5 @@
-//! Runs the cluster file's `check`, a program that judges the state of the cluster.
+//! Runs the cluster file's `check`, a program that judges the state of the cluster, and the
+//! `expect` rules, which count as a part of it.
 
 mod output;
 mod retries;
@@ -54,8 +55,8 @@ impl Connector {
     ///
     /// # Errors
     /// Describes how it failed. That is a mistake in the test.
-    pub(crate) async fn run_initial_check(&self, check: &Script) -> Result<(), String> {
-        let text = match self.run_until_settled(check, "", &mut Retries::before_load(self)).await {
+    pub(crate) async fn run_initial_check(&self) -> Result<(), String> {
+        let text = match self.run_until_settled("", &mut Retries::before_load(self)).await {
             None => return Ok(()),
             Some((Failure::Violation(_), _)) => "reports a violation".to_owned(),
             Some((Failure::Unsettled, _)) => {
@@ -67,17 +68,13 @@ impl Connector {
     }
 
     /// Runs the check after recovery. Returns the number of attempts, and a finding unless it held.
-    pub(crate) async fn run_final_check(
-        &self,
-        check: &Script,
-        history: &str,
-    ) -> (u64, Option<Finding>) {
+    pub(crate) async fn run_final_check(&self, history: &str) -> (u64, Option<Finding>) {
         self.wait_for_internal_ports().await;
         if let Some(simulation) = self.machines.simulation() {
             simulation.track_guest_changes();
         }
         let mut retries = Retries::after_load(self);
-        let failure = self.run_until_settled(check, history, &mut retries).await;
+        let failure = self.run_until_settled(history, &mut retries).await;
 
         let waited = format_duration(retries.waited());
         let has_faults = !self.config.plan.events.is_empty();
@@ -127,7 +124,6 @@ impl Connector {
     /// Repeats the check as long as `retries` allows. Returns the last failure and its output.
     async fn run_until_settled(
         &self,
-        check: &Script,
         history: &str,
         retries: &mut Retries<'_>,
     ) -> Option<(Failure, String)> {
@@ -138,7 +134,12 @@ impl Connector {
         }
         let _wait = Wait::begin("the check to pass");
         loop {
-            let (failure, output) = self.run_once(check, &path, &retries.begin_attempt()).await;
+            self.append_to_check_log(&format!("{MARKER_PREFIX}: {}", retries.begin_attempt()));
+            let (failure, output) = match (self.apply_rules(history).await, &self.config.file.check)
+            {
+                ((None, _), Some(check)) => self.run_once(check, &path).await,
+                (outcome, _) => outcome,
+            };
             let failure = failure?;
             if !retries.wait_for_next(&failure, &output).await {
                 return Some((failure, output));
@@ -146,16 +147,27 @@ impl Connector {
         }
     }
 
-    async fn run_once(
-        &self,
-        check: &Script,
-        history: &Path,
-        label: &str,
-    ) -> (Option<Failure>, String) {
+    fn append_to_check_log(&self, text: &str) {
+        let file = File::options().create(true).append(true).open(self.check_log());
+        file.and_then(|mut file| writeln!(file, "{text}")).ok();
+    }
+
+    /// Evaluates the `expect` rules, and returns what a command with the same rules would.
+    async fn apply_rules(&self, history: &str) -> (Option<Failure>, String) {
+        let (failure, output) = match self.evaluate_rules(history).await {
+            Ok(violations) => {
+                let Some(last) = violations.last() else { return (None, String::new()) };
+                (Failure::Violation(truncate(last)), violations.join("\n"))
+            }
+            Err(text) => (Failure::Crash(truncate(&text)), text),
+        };
+        self.append_to_check_log(&output);
+        (Some(failure), output)
+    }
+
+    async fn run_once(&self, check: &Script, history: &Path) -> (Option<Failure>, String) {
         let (log, guest) = (self.check_log(), self.machines.client_machine());
         let length = || log.metadata().map_or(0, |it| it.len());
-        let file = File::options().create(true).append(true).open(&log);
-        file.and_then(|mut file| writeln!(file, "{MARKER_PREFIX}: {label}")).ok();
         let (start, limit) = (length(), self.config.timeout("init_timeout_ms"));
         let result = match self.prepare_launch(check, (guest, guest), &log) {
             Ok(mut launch) => {

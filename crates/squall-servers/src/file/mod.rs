@@ -25,6 +25,7 @@ pub(crate) use self::client::{BROWSER, ClientChoice};
 pub(crate) use self::commands::FaultCommand;
 use self::drivers::{DRIVERS, DriverSettings, TEMPLATE};
 pub(crate) use self::drivers::{Driver, Role};
+use crate::expect::{self, EXPECT, Rule};
 use crate::lifecycle::Lifecycle;
 use crate::placeholders;
 
@@ -39,6 +40,7 @@ const COMMON_KEYS: &[&str] = &[
     BROWSER,
     "setup",
     "check",
+    EXPECT,
     "accept",
     "faults",
     "leader",
@@ -76,6 +78,8 @@ pub struct ClusterFile {
     pub(crate) operations: Vec<OperationSpec>,
     /// The command that judges the cluster after recovery.
     pub(crate) check: Option<Script>,
+    /// The invariants that squall checks itself, before that command.
+    pub(crate) rules: Vec<Rule>,
     pub(crate) drivers: DriverSettings,
     /// All machines. Those that are never subject to faults come last.
     pub(crate) nodes: Vec<Node>,
@@ -231,6 +235,7 @@ impl ClusterFile {
             has_request_ids: client::is_mapping(&settings, overrides)
                 || matches!(&client, ClientChoice::BuiltIn(own) if own.supports_retries(&workload)),
             warnings,
+            rules: expect::parse_rules(&settings, &operations)?,
             operations,
             check,
             drivers: drivers::parse_drivers(
@@ -294,10 +299,10 @@ impl ClusterFile {
         &self.operations
     }
 
-    /// Returns whether the file has a `check`.
+    /// Returns whether the file has a `check` or `expect` rules.
     #[must_use]
     pub const fn has_check(&self) -> bool {
-        self.check.is_some()
+        self.check.is_some() || !self.rules.is_empty()
     }
 
     /// Returns whether the file has drivers or a test template.
