@@ -160,6 +160,17 @@ impl Entry {
         }
     }
 
+    /// Returns this table with those entries of `defaults` that it lacks, at its own line.
+    #[must_use]
+    pub fn with_defaults(&self, defaults: &Self) -> Self {
+        let mut merged = self.clone();
+        if let (EntryValue::Table(entries), Ok(defaults)) = (&mut merged.item, defaults.table()) {
+            let missing = defaults.iter().filter(|entry| self.get(&entry.key).is_none());
+            entries.extend(missing.map(|entry| Self { line: self.line, ..entry.clone() }));
+        }
+        merged
+    }
+
     /// Returns the elements of a list. Any other entry is a list of one.
     #[must_use]
     pub fn list(&self) -> &[Self] {

@@ -2,12 +2,16 @@
 
 use squall_config::{Entry, Error};
 use squall_machines::{Machine, NODES_MAX};
+use squall_terminal::suggestions::unknown_name_message;
 use squall_world::real::check_server_name;
 
 use super::{Node, Script};
 use crate::lifecycle::{Lifecycle, link_dependencies};
 
+/// The servers that `use` can name.
+const PRESETS: &str = include_str!("presets.toml");
 const KEYS: &[&str] = &[
+    "use",
     "count",
     "port",
     "peer_port",
@@ -28,7 +32,7 @@ pub(super) fn parse_nodes(settings: &Entry) -> Result<Vec<Node>, Error> {
         if !group.is_table() {
             return Err(group.error(format!("{} belongs in a table such as [nodes.n]", group.key)));
         }
-        let template = parse_node(group)?;
+        let template = parse_node(&apply_preset(group)?)?;
         let count = group.get("count").map(|count| count.number(1, NODES_MAX)).transpose()?;
         for index in 1..=count.unwrap_or(1) {
             let name = count.map_or_else(|| group.key.clone(), |_| format!("{}{index}", group.key));
@@ -51,6 +55,16 @@ pub(super) fn parse_nodes(settings: &Entry) -> Result<Vec<Node>, Error> {
     nodes.extend(jobs);
     link_dependencies(&mut nodes)?;
     Ok(nodes)
+}
+
+/// Returns a node's table with the defaults of the server that it names in `use`.
+fn apply_preset(group: &Entry) -> Result<Entry, Error> {
+    let Some(entry) = group.get("use") else { return Ok(group.clone()) };
+    let name = entry.text()?;
+    let presets = Entry::from_toml(PRESETS).expect("the presets are valid TOML");
+    let known = Vec::from_iter(presets.table()?.iter().map(|preset| preset.key.as_str()));
+    let unknown = || entry.error(unknown_name_message("server", &name, &known));
+    Ok(group.with_defaults(presets.get(&name).ok_or_else(unknown)?))
 }
 
 fn parse_node(group: &Entry) -> Result<Node, Error> {
