@@ -1,14 +1,17 @@
 //! The SQL of one request: its statements, and one bounded line without secrets.
 
-use super::clauses::has_phrase;
+use super::clauses::{find, has_phrase};
 use super::outline::Outline;
 use super::secrets::{Secrecy, find_secrets};
 use super::tokens::{Dialect, Kind, Token, tokenize};
 use super::{Statement, Value, Verb};
 use crate::traffic::CallKind;
 use crate::traffic::text::{
-    MASK, bound, describe_or_size, describe_payload, mask_secrets, one_line,
+    MASK, TEXT_CHARS_MAX, bound, describe_or_size, describe_payload, mask_secrets, one_line,
 };
+
+/// A shorter list of columns is kept even if its statement has to be truncated.
+const COLUMNS_BYTES_MAX: usize = 200;
 
 #[derive(Clone, Default)]
 pub(crate) struct Query {
@@ -52,7 +55,7 @@ impl Query {
         let statements =
             if is_masked { Outline::new(&shown).statements } else { outline.statements };
         Self {
-            text: join(&shown),
+            text: describe(&shown),
             kind: classify(&statements, &tokens),
             statements,
             results: secrets.results,
@@ -114,6 +117,19 @@ fn mask_within_string(token: &Token<'_>) -> Option<String> {
     }
 }
 
+/// Returns a query as one line. If that is too long, the columns of a `SELECT` are left out first,
+/// because its conditions say more.
+fn describe(tokens: &[Token<'_>]) -> String {
+    let text = join(tokens);
+    let is_long_selection = text.len() > TEXT_CHARS_MAX && tokens[0].is("SELECT");
+    bound(match is_long_selection.then(|| find(tokens, &["FROM"])).flatten() {
+        Some(from) if join(&tokens[..from]).len() > COLUMNS_BYTES_MAX => {
+            format!("{} … {}", tokens[0].text, join(&tokens[from..]))
+        }
+        _ => text,
+    })
+}
+
 fn join(tokens: &[Token<'_>]) -> String {
     let mut text = String::new();
     for token in tokens {
@@ -122,7 +138,7 @@ fn join(tokens: &[Token<'_>]) -> String {
         }
         text.push_str(token.text.trim_matches('`'));
     }
-    bound(one_line(&text))
+    one_line(&text)
 }
 
 /// A query has the purpose of its most significant statement.

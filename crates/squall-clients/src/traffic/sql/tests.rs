@@ -126,8 +126,14 @@ fn a_result_hides_only_the_columns_that_may_be_secret() {
 }
 
 #[test]
+fn a_wide_selection_keeps_its_condition() {
+    let sql = format!("SELECT {}a FROM t WHERE id = $1 FOR UPDATE", "t.some_column, ".repeat(200));
+    assert_eq!(query(&sql, Postgres).text, "SELECT … FROM t WHERE id = '1007' FOR UPDATE");
+}
+
+#[test]
 fn malformed_statements_do_not_panic() {
-    let words = "SELECT INSERT UPDATE WITH AS FROM WHERE SET VALUES IN AND CASE END token t é \
+    let words = "SELECT INSERT UPDATE WITH AS FROM WHERE SET VALUES IN AND CASE END ON CONFLICT JOIN UNION OR USING token t é \
                  ( ( ) ) , . = ; :: ' \" ` \\ $ $$ $0 $2 ? /* /*! */ -- e' 1";
     let words = Vec::from_iter(words.split(' '));
     for seed in 0..5_000 {
