@@ -33,6 +33,8 @@ const RESTART_RECOVERY_MS: u64 = 4_000;
 const GENEROUS_RECOVERY_MS: u64 = 330_000;
 /// While a finding is shrunk, work counts as stuck after this long.
 const SHORT_LIVENESS_SECONDS: u64 = 65;
+/// The search for the race behind a burst may add this fraction of the time for shrinking.
+const REPRODUCTION_DIVISOR: u32 = 2;
 /// The length of the search for the same finding under ext4's rules.
 const ORDERED_RUNS_MAX: u64 = 256;
 
@@ -159,14 +161,27 @@ impl ServerHunt {
         time_limit: Option<Duration>,
         stop: &AtomicBool,
     ) -> (ServerRun, bool) {
-        let executor =
-            &SameFinding { inner: executor, hunt: self, signature: self.signature(&found) };
+        let same = &SameFinding { inner: executor, hunt: self, signature: self.signature(&found) };
         let shrink = |run: ServerRun| match run.has_finding(NEVER_FINISHES) {
-            true => self.shrink_stuck_work(executor, run, time_limit, stop),
-            false => self.shrink_and_confirm(executor, run, time_limit, stop),
+            true => self.shrink_stuck_work(same, run, time_limit, stop),
+            false => self.shrink_and_confirm(same, run, time_limit, stop),
         };
-        let shrunk = shrink(found);
-        self.find_under_ext4(executor, &shrunk.0, time_limit, stop).map_or(shrunk, shrink)
+
+        // A race that is provoked needs fewer requests than one that has occurred by chance.
+        let reproduce = |burst: &ServerRun| {
+            let deadline = time_limit.map(|limit| now() + limit / REPRODUCTION_DIVISOR);
+            let is_over =
+                || stop.load(Ordering::Relaxed) || deadline.is_some_and(|end| now() > end);
+            let provoked =
+                (!is_over()).then(|| self.reproduce_burst(executor, burst, &is_over))??;
+            Some(shrink(provoked)).filter(|(run, _)| run.count_requests() < burst.count_requests())
+        };
+        let has_faults = !found.plan.events.is_empty();
+        let mut shrunk = reproduce(&found).unwrap_or_else(|| shrink(found));
+        if has_faults && let Some(smaller) = reproduce(&shrunk.0) {
+            shrunk = smaller;
+        }
+        self.find_under_ext4(same, &shrunk.0, time_limit, stop).map_or(shrunk, shrink)
     }
 
     /// Searches for a finding that has needed unordered metadata again, without that variation.

@@ -12,6 +12,7 @@
 mod catalog;
 mod experiments;
 mod holds;
+mod reproduction;
 mod requests;
 mod script;
 mod trials;
@@ -109,12 +110,15 @@ impl<'h> ConflictSearch<'h> {
                 None,
             ));
         }
+        Some(self.survey(empty, seed))
+    }
 
+    fn survey(&self, empty: Plan, seed: u64) -> Candidate {
         let mut script = Script::new(self.hunt, &self.catalog, empty, seed);
         let scenes = script.add_survey();
         let mut candidate = Candidate::new(Strategy::Survey, script.finish(), None);
         candidate.survey = Some(scenes);
-        Some(candidate)
+        candidate
     }
 
     /// Adds the windows of a survey, and their experiments.
@@ -153,15 +157,7 @@ impl<'h> ConflictSearch<'h> {
             return under_load::plan(self.hunt, &self.catalog, &mut queue, empty, seed);
         }
 
-        let mut script = Script::new(self.hunt, &self.catalog, empty, seed);
-        script.warm_up();
-        for experiment in queue.into_iter().take(group.trials_max(is_repetition)) {
-            script.add_trial(experiment);
-            experiment.tries += 1;
-            if script.is_full() {
-                break;
-            }
-        }
-        script.finish()
+        queue.truncate(group.trials_max(is_repetition));
+        Script::new(self.hunt, &self.catalog, empty, seed).with_trials(queue)
     }
 }

@@ -6,6 +6,7 @@
 //! ```
 
 use squall_workload::operations::ArgumentSpec;
+use squall_world::Plan;
 use squall_world::real::STALL_FAULT;
 
 use super::super::episode::MS;
@@ -24,7 +25,20 @@ const FINAL_READS_MAX: usize = 2;
 const RETRY_US: u64 = 500 * MS;
 
 impl Script<'_> {
-    pub(super) fn add_trial(&mut self, experiment: &Experiment) {
+    /// Returns a plan with a trial of each experiment, as far as they fit.
+    pub(super) fn with_trials(mut self, experiments: Vec<&mut Experiment>) -> Plan {
+        self.warm_up();
+        for experiment in experiments {
+            self.add_trial(experiment);
+            experiment.tries += 1;
+            if self.is_full() {
+                break;
+            }
+        }
+        self.finish()
+    }
+
+    fn add_trial(&mut self, experiment: &Experiment) {
         let target = &self.catalog.targets[experiment.target];
         let window = &target.window;
         let path = self.draw_path(experiment, target);
