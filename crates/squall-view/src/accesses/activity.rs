@@ -8,6 +8,8 @@ use crate::StepLine;
 
 /// A generated ID, such as a UUID, has at least this many characters.
 const ID_CHARS_MIN: usize = 16;
+/// Precedes the number that stands for a secret key.
+pub(crate) const MASK: &str = "***";
 /// Ends the site of a call that has found nothing.
 const EMPTY_SUFFIX: &str = " (empty)";
 
@@ -179,7 +181,9 @@ impl Access {
     pub(crate) fn overlaps(&self, other: &Self) -> bool {
         let separates = |column: &String| {
             let mut theirs = other.keys.iter().filter(|key| key.0 == *column).peekable();
-            theirs.peek().is_some() && !theirs.any(|key| self.keys.contains(key))
+            theirs.peek().is_some()
+                && !theirs.any(|key| self.keys.contains(key))
+                && !self.may_hide_equal_value(other, column)
         };
         if self.collection != other.collection {
             return false;
@@ -190,15 +194,25 @@ impl Access {
             if row.keys.first().is_some_and(|key| key.0.is_empty()) {
                 let is_in_row = |value: &String| row.keys.iter().any(|key| key.1 == *value);
                 return selection.keys.is_empty()
+                    || row.keys.iter().chain(&selection.keys).any(|key| key.1.contains(MASK))
                     || selection.keys.iter().any(|it| is_in_row(&it.1));
             }
         }
         !self.keys.iter().any(|(column, _)| separates(column))
     }
 
-    /// Returns the words in the values of its keys.
+    /// Returns whether a column has both plain and masked values. One statement may mask a value
+    /// that another shows, whereas the name of a Redis key decides whether it is masked.
+    fn may_hide_equal_value(&self, other: &Self, column: &str) -> bool {
+        let keys = self.keys.iter().chain(&other.keys).filter(|key| key.0 == column);
+        let mut are_masked = keys.map(|key| key.1.starts_with(MASK));
+        are_masked.clone().any(|is_masked| is_masked) && are_masked.any(|is_masked| !is_masked)
+    }
+
+    /// Returns the words in the values of its keys, apart from secrets.
     pub(crate) fn key_words(&self) -> impl Iterator<Item = &str> {
-        self.keys.iter().flat_map(|(_, value)| words(value))
+        let values = self.keys.iter().filter(|(_, value)| !value.contains(MASK));
+        values.flat_map(|(_, value)| words(value))
     }
 }
 

@@ -1,7 +1,7 @@
 //! Finds the reads that another task's write has made stale.
 
 use super::AccessLog;
-use super::activity::{Activity, Purpose};
+use super::activity::{Activity, Outcome, Purpose, words};
 
 /// A read is compared with this many of the writes that follow it.
 const WRITES_MAX: usize = 256;
@@ -11,8 +11,8 @@ const WRITES_MAX: usize = 256;
 pub(crate) struct Conflict {
     pub(crate) read: usize,
     pub(crate) other_write: usize,
-    /// It may go to another store. It is `None` if the task found nothing and gave up, because the
-    /// other write was not yet committed.
+    /// It may go to another store, or have failed, as on a unique index. It is `None` if the task
+    /// found nothing and gave up, because the other write was not yet committed.
     pub(crate) own_write: Option<usize>,
 }
 
@@ -48,6 +48,20 @@ impl AccessLog {
         direct().filter(|it| self.lines[*it].reads()).filter_map(conflict_of).collect()
     }
 
+    /// Returns whether it was observed that the read and the own write belong together, and that
+    /// the other write does not. A transaction shows that even if its request is unknown.
+    pub(crate) fn is_certain(&self, conflict: Conflict) -> bool {
+        let is_observed = |call: usize| self.origins[call].is_some_and(|origin| origin.is_certain);
+        let read = &self.lines[conflict.read];
+        let is_one_transaction = conflict.own_write.is_some_and(|write| {
+            let write = &self.lines[write];
+            write.connection == read.connection
+                && write.transaction == read.transaction
+                && self.lines[conflict.other_write].connection != read.connection
+        });
+        is_one_transaction || conflict.calls().all(is_observed)
+    }
+
     /// Returns the time at which a write became visible, and its order within that ms.
     pub(crate) fn visible_at(&self, write: usize) -> Option<(i64, usize)> {
         let commit = self.commit_of(write)?;
@@ -78,11 +92,37 @@ impl AccessLog {
 
         // After a lock, the protected write matters more than the release.
         let preferred = after.iter().find(|it| rewrites(it) != line.writes());
-        let own_write = preferred.or(after.first()).copied();
+        let refused = self.find_refused_write(read, changed_at.0);
+        let own_write = match refused.filter(|_| !after.iter().any(rewrites)) {
+            Some(refused) => Some(refused),
+            None => preferred.or(after.first()).copied(),
+        };
         let is_early = line.is_empty()
             && other.executed_ms() < line.executed_ms()
             && line.read_changed_by(other).is_some_and(|access| !access.keys.is_empty());
         (own_write.is_some() || is_early).then_some(Conflict { read, other_write, own_write })
+    }
+
+    /// Returns a write of the table that a task has read, or its commit, if that failed after the
+    /// time of the other write. A call that fails has no accesses, so its text decides.
+    fn find_refused_write(&self, read: usize, changed_ms: i64) -> Option<usize> {
+        let line = &self.lines[read];
+        let is_table = |word: &str| {
+            line.accesses.iter().any(|access| access.collection.eq_ignore_ascii_case(word))
+        };
+        self.siblings(read).iter().copied().find(|index| {
+            let call = &self.lines[*index];
+            let is_write = match call.purpose {
+                Purpose::Other => words(&call.text).any(is_table),
+                Purpose::End => call.transaction == line.transaction,
+                _ => false,
+            };
+            *index > read
+                && call.to == line.to
+                && call.outcome() == Some(Outcome::Error)
+                && call.executed_ms() >= Some(changed_ms)
+                && is_write
+        })
     }
 }
 

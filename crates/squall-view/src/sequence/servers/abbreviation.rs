@@ -7,6 +7,64 @@ use crate::text::truncate;
 const VALUE_CHARS_MAX: usize = 60;
 const COLUMNS_CHARS_MAX: usize = 28;
 const ID_CHARS: usize = 6;
+/// A statement that is shown whole keeps a list of columns up to this length.
+const WHOLE_COLUMNS_CHARS_MAX: usize = 60;
+const SQL_STARTS: [&str; 9] = [
+    "SELECT ",
+    "(SELECT ",
+    "INSERT ",
+    "REPLACE ",
+    "UPDATE ",
+    "DELETE FROM ",
+    "WITH ",
+    "MERGE ",
+    "CALL ",
+];
+
+/// Returns an SQL statement unchanged, apart from a long list of plain columns. Returns `None` for
+/// any other text.
+pub(super) fn whole_statement(text: &str) -> Option<String> {
+    let upper = text.to_ascii_uppercase();
+    SQL_STARTS.iter().find(|start| upper.starts_with(**start))?;
+
+    let list = match upper.strip_prefix("SELECT ") {
+        Some(_) => upper.find(" FROM ").map(|end| "SELECT ".len().min(end)..end),
+        None => upper.rfind(" RETURNING ").map(|start| start + " RETURNING ".len()..text.len()),
+    };
+    let mut statement = text.to_owned();
+    if let Some(list) = list
+        && let Some(short) = shorten_columns(&text[list.clone()])
+    {
+        statement.replace_range(list, &short);
+    }
+    Some(statement)
+}
+
+/// Returns the bare names in a long list of columns, or as many of them as fit.
+fn shorten_columns(list: &str) -> Option<String> {
+    if list.len() <= WHOLE_COLUMNS_CHARS_MAX {
+        return None;
+    }
+
+    let mut names = Vec::new();
+    let mut length = 0;
+    for item in list.trim_end_matches(';').split(',') {
+        // Anything but a column with its alias, such as a function or `DISTINCT`, has a meaning.
+        let column = match Vec::from_iter(item.split_whitespace())[..] {
+            [column] | [column, "AS" | "as", _] if !column.contains(['(', ')', '\'']) => column,
+            _ => return None,
+        };
+        let name = column.rsplit('.').next()?.replace('"', "");
+        length += name.len() + ", ".len();
+        if length <= WHOLE_COLUMNS_CHARS_MAX {
+            names.push(name);
+        }
+    }
+    if length > WHOLE_COLUMNS_CHARS_MAX {
+        names.push("…".to_owned());
+    }
+    Some(names.join(", "))
+}
 
 /// Shortens a text to about `chars_max`. The `ids` that it contains stay visible.
 pub(super) fn abbreviate(text: &str, ids: &[&str], chars_max: usize) -> String {

@@ -5,13 +5,15 @@ use std::cmp::Reverse;
 use squall_collections::{SortedMap, sort};
 
 use super::super::StepKind;
-use super::abbreviation::abbreviate;
+use super::abbreviation::{abbreviate, whole_statement};
 use super::reasons::Reason;
 use super::{STEPS, Story, format_ms, to_ms};
 use crate::accesses::activity::{Activity, Kind, Outcome, Purpose, is_id, words};
 
 const CALL_CHARS_MAX: usize = 130;
 const RESULT_CHARS_MAX: usize = 70;
+/// The limit on a decisive result, and on a decisive call that is not SQL.
+const DECISIVE_CHARS_MAX: usize = 300;
 /// A message that takes longer than this is said to be late, and so is a response.
 const LATE_MS: i64 = 4;
 const WAIT_MS: i64 = 20;
@@ -34,7 +36,10 @@ pub(super) fn is_housekeeping(call: &Activity) -> bool {
 impl Story<'_> {
     pub(super) fn add_calls(&mut self) {
         let mut reasons = Vec::from_iter(self.activity.iter().map(|call| self.classify(call)));
+        let lost = self.choose_lost_data();
+        let lost_calls = lost.iter().flat_map(|lost| [lost.write, lost.witness]);
         let found = [
+            lost_calls.map(|call| (call, Reason::Conflict)).collect(),
             self.conflicting_calls(),
             self.held_calls(),
             self.interrupted_calls(),
@@ -48,12 +53,17 @@ impl Story<'_> {
             }
         }
 
-        // Beside a conflict, calls that are merely nearby would distract from it.
-        let worst =
-            if self.conflicts.is_empty() { Reason::Undecoded } else { Reason::ServesRequest };
+        // Beside a cause, calls that are merely nearby would distract from it.
+        let worst = match (lost, self.conflicts) {
+            (None, []) => Reason::Undecoded,
+            (Some(_), []) => Reason::WritesEvidence,
+            (_, [..]) => Reason::ServesRequest,
+        };
         let mut repetitions: SortedMap<String, Vec<(Reason, usize)>> = SortedMap::new();
         for (index, call) in self.activity.iter().enumerate() {
-            if let Some(reason) = reasons[index].filter(|reason| *reason <= worst) {
+            if let Some(reason) = reasons[index].filter(|reason| *reason <= worst)
+                && (reason <= Reason::HeldUp || !self.is_incidental(index))
+            {
                 let kind = format!("{:?}{}", call.request, call.template());
                 repetitions.entry(kind).or_default().push((reason, index));
             }
@@ -73,6 +83,9 @@ impl Story<'_> {
                 Kind::File => self.add_file_access(reason, index),
                 _ => self.add_call(reason, index),
             }
+        }
+        if let Some(lost) = lost {
+            self.add_lost_data(lost);
         }
     }
 
@@ -113,6 +126,8 @@ impl Story<'_> {
             let is_check = call.ms >= to_ms(self.events.end) && call.purpose == Purpose::Read;
             return if is_check || self.requests.iter().all(|(shown, _)| *shown != request) {
                 None
+            } else if call.outcome() == Some(Outcome::Error) {
+                Some(Reason::Fails)
             } else if self.evidence.is_changed_by(call) {
                 Some(Reason::WritesEvidence)
             } else {
@@ -159,17 +174,17 @@ impl Story<'_> {
     fn add_call(&mut self, reason: Reason, index: usize) {
         let call = &self.activity[index];
         let order = index + 1;
-        let request = match call.purpose == Purpose::Script {
-            true => abbreviate(&call.text.replace("redis.call", ""), &self.ids, 2 * CALL_CHARS_MAX),
-            false => abbreviate(&call.text, &self.ids, CALL_CHARS_MAX),
-        };
+        let is_decisive = reason <= Reason::WritesSubject;
+        let request = self.describe_request(call, reason);
         let mut text = request.clone() + &describe_delay("arrives", call.ms, call.arrived_ms);
         let is_obvious = self.requests.len() == 1 && self.conflicts.is_empty();
         let label =
             if is_obvious || call.kind == Kind::Data { String::new() } else { self.label(index) };
 
         if let Some(response) = &call.response {
-            let result = abbreviate(&response.text, &self.ids, RESULT_CHARS_MAX);
+            let is_whole = is_decisive && response.outcome == Outcome::Error;
+            let chars_max = if is_whole { DECISIVE_CHARS_MAX } else { RESULT_CHARS_MAX };
+            let result = abbreviate(&response.text, &self.ids, chars_max);
             let delivery_ms = self.delivery_ms(call);
             let has_waited = response.ms > call.arrived_ms.unwrap_or(call.ms) + WAIT_MS;
             if has_waited {
@@ -210,6 +225,22 @@ impl Story<'_> {
         self.add_message(reason, (call.ms, order), [&call.node, &call.to], call.arrived_ms, &text);
         self.label_last(&label);
         self.attach_code(call);
+    }
+
+    /// Returns the text of a call. Any part of a decisive one may be the bug, such as a missing
+    /// `FOR UPDATE` at its end.
+    fn describe_request(&self, call: &Activity, reason: Reason) -> String {
+        if let Some(statement) =
+            whole_statement(&call.text).filter(|_| reason <= Reason::WritesSubject)
+        {
+            statement
+        } else if reason == Reason::Conflict && call.text.chars().count() <= DECISIVE_CHARS_MAX {
+            call.text.clone()
+        } else if call.purpose == Purpose::Script {
+            abbreviate(&call.text.replace("redis.call", ""), &self.ids, 2 * CALL_CHARS_MAX)
+        } else {
+            abbreviate(&call.text, &self.ids, CALL_CHARS_MAX)
+        }
     }
 
     fn add_message(

@@ -7,7 +7,7 @@ use super::calls::is_housekeeping;
 use super::reasons::Reason;
 use super::requests::pairs;
 use super::{Story, to_ms};
-use crate::accesses::activity::{Action, Activity, Kind, is_id, words};
+use crate::accesses::activity::{Action, Activity, Kind, MASK, is_id, words};
 
 /// A message may list many victims. The story follows the first ones.
 const SUBJECTS_MAX: usize = 3;
@@ -51,7 +51,8 @@ impl<'a> Subjects<'a> {
         let has_keys = call.accesses.iter().any(|it| !it.keys.is_empty());
         let is_key = |&(name, value): &(&str, &str)| {
             call.accesses.iter().any(|access| {
-                let mut keys = access.keys.iter().filter(|key| words(&key.1).any(|it| it == value));
+                let plain = access.keys.iter().filter(|key| !key.1.contains(MASK));
+                let mut keys = plain.filter(|key| words(&key.1).any(|word| word == value));
                 keys.any(|(column, _)| {
                     let is_primary = ["id", ""].contains(&column.as_str());
                     column.contains(name)
@@ -93,12 +94,31 @@ impl Story<'_> {
             calls.extend(self.log.commit_of(call).map(|commit| (commit, Reason::Conflict)));
             calls.extend(self.context_of(call));
         }
+
+        // In a lost update or a duplicate insert, the other party has made the same read.
+        for conflict in self.conflicts {
+            let write = &self.activity[conflict.other_write];
+            let earlier = self.context_of(conflict.other_write).map(|(call, _)| call);
+            let reads = earlier.filter(|call| {
+                *call < conflict.other_write
+                    && self.activity[*call].read_changed_by(write).is_some()
+            });
+            calls.extend(reads.max().map(|read| (read, Reason::Conflict)));
+        }
+
+        // Each of these calls did happen, even if their tasks were guessed.
+        let suspected = self.suspected.iter().flat_map(|conflict| conflict.calls());
+        calls.extend(suspected.map(|call| (call, Reason::WritesSubject)));
         calls
     }
 
     /// Returns the other calls of a task on the same node, and the route by which it came there.
     fn context_of(&self, call: usize) -> impl Iterator<Item = (usize, Reason)> {
+        // Beside a call whose task was observed, those that were guessed would mislead.
+        let is_certain =
+            |call: usize| self.log.origins[call].is_some_and(|origin| origin.is_certain);
         let siblings = self.log.siblings(call).iter().copied();
+        let siblings = siblings.filter(move |other| is_certain(*other) || !is_certain(call));
         let local = siblings.filter(move |it| self.activity[*it].node == self.activity[call].node);
         local.chain(self.log.route(call)).map(|it| (it, Reason::SameTask))
     }
@@ -120,10 +140,22 @@ impl Story<'_> {
             }
         }
 
-        // A conflict has already selected the writes that matter.
-        if !self.conflicts.is_empty() {
-            return writers.into_iter().map(|it| (it, Reason::NamesSubject)).collect();
+        // The check has seen the last write of each piece of data.
+        let mut last: Vec<usize> = Vec::new();
+        for &writer in writers.iter().rev() {
+            let write = &self.activity[writer];
+            let is_replaced = last.iter().any(|later| self.activity[*later].overlaps(write));
+            if last.len() < WRITERS_MAX && !is_replaced && self.evidence.is_changed_by(write) {
+                last.push(writer);
+            }
         }
+        let last = last.into_iter().map(|writer| (writer, Reason::LastWrite));
+
+        // A conflict has already selected the other writes that matter.
+        if !self.conflicts.is_empty() {
+            return last.collect();
+        }
+        calls.extend(last);
         for writer in writers.into_iter().rev().take(WRITERS_MAX) {
             let earlier = self.log.siblings(writer).iter().rev().filter(|it| **it < writer);
             let earlier = earlier.filter(|it| !self.activity[**it].accesses.is_empty());

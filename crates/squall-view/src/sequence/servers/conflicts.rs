@@ -8,7 +8,7 @@ use super::causes::Subjects;
 use super::reasons::Reason;
 use super::{Story, format_ms};
 use crate::accesses::AccessLog;
-use crate::accesses::activity::{Access, Activity, Kind};
+use crate::accesses::activity::{Access, Activity, Kind, MASK, Outcome};
 use crate::accesses::conflicts::Conflict;
 
 /// Two tasks may conflict both on a lock and on the data that it protects.
@@ -27,6 +27,8 @@ pub(super) struct Evidence<'a>(Vec<&'a Activity>);
 struct Relevance {
     names_subject: bool,
     changes_evidence: bool,
+    /// Whether a request of the counterexample has failed in it.
+    is_refused: bool,
     is_provoked: bool,
     has_own_write: bool,
     /// Whether no call has changed the data atomically, as a counter or a lock does.
@@ -76,16 +78,23 @@ pub(super) fn choose(
         let relevance = Relevance {
             names_subject: context().any(|it| names_subject(&lines[*it])),
             changes_evidence: conflict.calls().any(|it| evidence.is_changed_by(&lines[it])),
+            is_refused: own_write.is_some_and(|write| {
+                lines[write].outcome() == Some(Outcome::Error) && names_subject(&lines[write])
+            }),
             is_provoked: context().any(|it| lines[*it].held),
             has_own_write: own_write.is_some(),
             is_plain_read: !lines[read].writes(),
-            is_certain: conflict.calls().all(|it| log.origins[it].is_some_and(|it| it.is_certain)),
+            is_certain: log.is_certain(conflict),
         };
 
         // Most conflicts are harmless, and one on other data would mislead.
         let is_relevant = match has_subject {
             true => relevance.names_subject || relevance.is_provoked && has_one_hold,
-            false => relevance.is_provoked || relevance.changes_evidence && !has_crash,
+            false => {
+                relevance.is_refused
+                    || relevance.is_provoked
+                    || relevance.changes_evidence && !has_crash
+            }
         };
         // A worker that polls too early will poll again.
         let is_poll =
@@ -96,7 +105,9 @@ pub(super) fn choose(
     }
 
     // No later write has repaired the damage of the latest one.
-    sort::by_key(&mut ranking, |(relevance, conflict)| (*relevance, conflict.read));
+    sort::by_key(&mut ranking, |(relevance, conflict)| {
+        (*relevance, conflict.own_write, conflict.read)
+    });
     let tasks = |it: &Conflict| [it.read, it.other_write].map(|call| log.task_of(call));
     let mut chosen: Vec<Conflict> = Vec::new();
     for (_, conflict) in ranking.into_iter().rev() {
@@ -112,15 +123,26 @@ pub(super) fn choose(
     chosen
 }
 
-fn describe_data(Access { collection, keys, .. }: &Access) -> String {
+/// Returns the table, key or file of an access, with the values that select a part of it.
+pub(super) fn describe_data(Access { collection, keys, .. }: &Access) -> String {
+    // The number of a secret means nothing to a reader.
+    let show = |value: &String| match value.split_once(MASK) {
+        Some((name, _)) => format!("{name}{MASK}"),
+        None => value.clone(),
+    };
     match &keys[..] {
         [] => collection.clone(),
         // A Redis key contains the name of its collection.
-        [(_, key), rest @ ..] if key == collection || collection.contains('*') => {
-            rest.iter().fold(key.clone(), |text, (_, field)| format!("{text} {field}"))
+        [(column, key), ..]
+            if collection.contains('*') || column == "key" && key.starts_with(collection) =>
+        {
+            Vec::from_iter(keys.iter().map(|(_, value)| show(value))).join(" ")
         }
         _ => {
-            let keys = keys.iter().map(|(column, value)| format!("{column} = {value}"));
+            let keys = keys.iter().map(|(column, value)| match column.as_str() {
+                "" => show(value),
+                _ => format!("{column} = {}", show(value)),
+            });
             format!("{collection} ({})", Vec::from_iter(keys).join(", "))
         }
     }
@@ -167,17 +189,49 @@ impl Story<'_> {
                 format!("took {data} at {read_at} for only {} s", format_ms(ms.cast_signed()))
             }
             _ if access.writes => format!("updated {data} at {read_at}"),
+            _ if read.outcome() == Some(Outcome::NoRows) => {
+                format!("found no row in {data} at {read_at}")
+            }
             _ => format!("read {data} at {read_at}"),
         };
-        let last = self.label(own_write);
-        let written = self.activity[own_write].accesses.iter().find(|it| it.writes)?;
-        let target = match written.collection.contains('*') {
-            true => abbreviate(&describe_data(written), &[], DATA_CHARS_MAX),
-            false => written.collection.clone(),
-        };
-        Some(format!(
-            "conflict: {reader} {start}; {writer} changed that at {changed_at}; then {last} \
-             wrote to {target}"
-        ))
+        let change = describe_change(access, other)?;
+        let end = describe_ending(&self.label(own_write), &self.activity[own_write])?;
+        Some(format!("conflict: {reader} {start}; {writer} {change} at {changed_at}; then {end}"))
     }
+}
+
+/// Describes the other write. Only a shared key proves that it has changed the rows of the read.
+fn describe_change(read: &Access, other: &Activity) -> Option<String> {
+    let write = other.accesses.iter().find(|write| write.writes && write.overlaps(read))?;
+    let shares = |(_, value): &(String, String)| {
+        write
+            .keys
+            .iter()
+            .any(|key| key.1 == *value && (key.0.is_empty() || read.keys.contains(key)))
+    };
+    Some(if other.kind != Kind::File && !read.keys.iter().any(shares) {
+        format!("wrote to {}", abbreviate(&describe_data(write), &[], DATA_CHARS_MAX))
+    } else if other.site.starts_with("INSERT ") && !read.writes {
+        "wrote such a row".to_owned()
+    } else {
+        "changed that".to_owned()
+    })
+}
+
+/// Describes the reader's own write.
+fn describe_ending(label: &str, write: &Activity) -> Option<String> {
+    if write.outcome() == Some(Outcome::Error) {
+        let verb = write.text.split([' ', ';']).next()?.to_ascii_uppercase();
+        return Some(format!("the {verb} of {label} failed"));
+    }
+
+    let written = write.accesses.iter().find(|access| access.writes)?;
+    let is_masked_key =
+        written.keys.first().is_some_and(|key| key.0 == "key" && key.1.contains(MASK));
+    Some(match written.collection.contains('*') || is_masked_key {
+        true => {
+            format!("{label} wrote to {}", abbreviate(&describe_data(written), &[], DATA_CHARS_MAX))
+        }
+        false => format!("{label} wrote to {}", written.collection),
+    })
 }

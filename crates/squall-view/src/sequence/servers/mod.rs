@@ -6,7 +6,9 @@ mod abbreviation;
 mod calls;
 mod causes;
 mod conflicts;
+mod incidental;
 mod livelock;
+mod lost_data;
 mod nodes;
 mod reasons;
 mod requests;
@@ -52,6 +54,10 @@ struct Story<'a> {
     activity: &'a [Activity],
     evidence: Evidence<'a>,
     conflicts: &'a [Conflict],
+    /// The conflicts whose tasks were guessed. Their calls are shown, but not as a conflict.
+    suspected: &'a [Conflict],
+    /// Whether the violation's message mentions sessions, whose calls are otherwise left out.
+    is_about_sessions: bool,
     /// The tasks without a request that have a label, in the order of their numbers.
     numbered_tasks: Vec<usize>,
     /// The activity of the same run without its faults, if that is known.
@@ -136,17 +142,21 @@ impl EventSequence {
             log = if conflicts.is_empty() { log } else { file_log };
         }
         let activity = &log.lines;
+        let (conflicts, suspected): (Vec<_>, Vec<_>) =
+            conflicts.into_iter().partition(|conflict| log.is_certain(*conflict));
 
         let calls = conflicts.iter().flat_map(|conflict| conflict.calls());
         let parties = Vec::from_iter(calls.filter_map(|call| activity[call].request));
         let requests = choose_requests(&events, &subjects, &parties);
         let ids = requests.iter().flat_map(|(_, it)| words(&it.request)).filter(|it| is_id(it));
-        let mut story = Story {
+        let story = Story {
             events: &events,
             log,
             activity,
             evidence: Evidence::new(log, end_ms, proof),
             conflicts: &conflicts,
+            suspected: &suspected,
+            is_about_sessions: incidental::is_session(message),
             numbered_tasks: Vec::new(),
             fault_free: &fault_free_log.lines,
             fault_free_log: &fault_free_log,
@@ -157,16 +167,7 @@ impl EventSequence {
             routine: activity.iter().take_while(|it| it.ms < 0).map(Activity::template).collect(),
             candidates: Vec::new(),
         };
-        story.add_requests();
-        story.add_faults();
-        story.add_calls();
-        story.add_conflicts();
-        story.add_failure();
-        story.add_crashes();
-        story.add_redeploys();
-        story.add_file_operations();
-        story.add_logs();
-        story.finish()
+        story.tell()
     }
 }
 
@@ -212,6 +213,19 @@ fn find_lanes(steps: &[SequenceStep], events: &Events) -> Vec<String> {
 }
 
 impl Story<'_> {
+    fn tell(mut self) -> EventSequence {
+        self.add_requests();
+        self.add_faults();
+        self.add_calls();
+        self.add_conflicts();
+        self.add_failure();
+        self.add_crashes();
+        self.add_redeploys();
+        self.add_file_operations();
+        self.add_logs();
+        self.finish()
+    }
+
     fn add(
         &mut self,
         reason: Reason,
@@ -221,11 +235,13 @@ impl Story<'_> {
         text: &str,
     ) {
         let moment = Moment { e: 0, t: at.0.max(0).cast_unsigned() * 1_000 };
-        self.candidates.push(Candidate {
-            reason,
-            order: at.1,
-            step: step(moment, kind, actors, text).1,
-        });
+        let (_, mut step) = step(moment, kind, actors, text);
+
+        // A call has been shortened as far as its importance allows.
+        if matches!(kind, StepKind::Message | StepKind::Lost) {
+            text.trim_end().clone_into(&mut step.text);
+        }
+        self.candidates.push(Candidate { reason, order: at.1, step });
     }
 
     /// Gives the step that was added last the source lines of a call or a file operation.

@@ -5,12 +5,16 @@
 pub(super) enum Reason {
     /// A request, a fault, a loss or the failure. These are always shown.
     Essential,
-    /// One of the calls of a conflict, or their commits.
+    /// One of the calls of a conflict or of a lost key, or their commits.
     Conflict,
     /// A call that the plan or a fault has delayed, or has left without a response.
     HeldUp,
+    /// A call that has failed, for a request that is shown.
+    Fails,
     /// The step that a crash has prevented, or the error that precedes an exit.
     ExplainsCrash,
+    /// The last write of something that the violation names, which the check has read.
+    LastWrite,
     /// A write of something that the violation names, or the write that replaced it.
     WritesSubject,
     /// Another call of a task that has a conflict, or that was held up.
