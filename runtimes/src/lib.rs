@@ -1,7 +1,7 @@
 //! The Python, JavaScript and Go that squall runs inside users' programs.
 //!
-//! **Internal to squall.** This crate only embeds the files. `README.md` describes them, and what
-//! they exchange with squall.
+//! **Internal to squall.** This crate embeds the files, and the table of the versions that they
+//! support. `README.md` describes them, and what they exchange with squall.
 
 /// Embeds files of one directory, each under its path in that directory.
 macro_rules! embed {
@@ -13,6 +13,7 @@ macro_rules! embed {
 pub mod go;
 pub mod node;
 pub mod python;
+pub mod versions;
 
 /// The path to which a file is unpacked, and its contents.
 pub type File = (&'static str, &'static str);

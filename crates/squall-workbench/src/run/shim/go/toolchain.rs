@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize;
 use serde_json::json;
+use squall_runtimes::versions::{Feature, Runtime};
 use squall_terminal::out::StatusLine;
 use squall_terminal::stop;
 use squall_world::LockedSpawn;
@@ -17,8 +18,6 @@ use squall_world::LockedSpawn;
 use super::super::{ProgramError, cache, course_hooks};
 use super::overlay;
 
-/// The oldest version for which the overlay is deterministic.
-const MINOR_VERSION_MIN: u32 = 22;
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// A command that takes longer than this shows a progress line.
 const PROGRESS_DELAY: Duration = Duration::from_secs(1);
@@ -98,15 +97,21 @@ impl Toolchain {
         let version = self.goversion.replace("go1", "Go 1");
         let digits = self.goversion.split("go1.").nth(1).unwrap_or_default();
         let minor = digits.split(|it: char| !it.is_ascii_digit()).next().unwrap_or_default();
-        if minor.parse().is_ok_and(|minor: u32| minor < MINOR_VERSION_MIN) {
+
+        // With an older version, the overlay is not deterministic.
+        let supported = Runtime::GO.versions(Feature::SHIM).expect("the table has that row");
+        if minor.parse().is_ok_and(|minor: u32| minor < supported.numbers()[0]) {
             return Err(ProgramError::NeedsRealTime(format!(
-                "virtual time needs Go 1.{MINOR_VERSION_MIN} or newer, or a compiled program, but \
-                 this is {version}"
+                "virtual time needs Go {} or newer, or a compiled program, but this is {version}",
+                supported.oldest()
             )));
         }
         let files = patch(&self.goroot.join("src")).map_err(|file| {
-            let why = format!("virtual time does not support {version}, whose {file} has changed");
-            ProgramError::NeedsRealTime(why)
+            ProgramError::NeedsRealTime(format!(
+                "virtual time does not support {version}, whose {file} has changed; it works with \
+                 Go {}",
+                supported.without_later()
+            ))
         })?;
         let mut command = self.overlay_build_command(directory, files, has_hooks)?;
         let own_tags = self.goflags.split(' ').filter_map(|flag| flag.strip_prefix("-tags="));
