@@ -92,6 +92,7 @@ pub(crate) fn create(plan: &Plan, checked: &CheckedRun, dir: &Path) -> Option<Ev
             if let Some(Err(error)) = refusal.filter(|_| !stop::is_requested()) {
                 story.notice = Some(explain_refusal(&error));
             }
+            story.notice = story.notice.take().or_else(|| explain_missing_lines(dir));
             story
         }
         (_, Err(_)) => explain_nodes(&Arc::new(plan.clone()), checked, &mut trace, dir),
@@ -103,6 +104,35 @@ pub(crate) fn create(plan: &Plan, checked: &CheckedRun, dir: &Path) -> Option<Ev
         FindingMetadata::set_story(dir, &story);
     }
     Some(story)
+}
+
+/// Names the runtimes whose programs have no source lines, and the versions that would have them.
+fn explain_missing_lines(dir: &Path) -> Option<String> {
+    /// Only these few lines of the activity need to be parsed.
+    const MARK: &str = r#""kind":"runtime""#;
+
+    #[derive(serde::Deserialize)]
+    struct Unsupported {
+        node: String,
+        text: String,
+        supported: String,
+    }
+
+    // The nodes of a cluster usually share their runtime.
+    let mut runtimes: Vec<Unsupported> = Vec::new();
+    let lines = BufReader::new(File::open(activity_file(dir)).ok()?).lines().map_while(Result::ok);
+    for line in lines.filter(|line| line.contains(MARK)) {
+        let Ok(found) = serde_json::from_str::<Unsupported>(&line) else { continue };
+        match runtimes.iter_mut().find(|known| known.text == found.text) {
+            Some(known) => known.node = format!("{}, {}", known.node, found.node),
+            None => runtimes.push(found),
+        }
+    }
+
+    let sentences = runtimes.iter().map(|Unsupported { node, text, supported }| {
+        format!("There are no source lines for {text} (on {node}); they need {supported}.")
+    });
+    sentences.reduce(|all, next| format!("{all} {next}"))
 }
 
 /// Returns a run's recording. It makes a new one only if recording is on.

@@ -75,8 +75,8 @@ pub use self::simulation::{
     FileChange, FileOperation, Interception, Interceptor, NodeDisk, ShimCommand, ShimLauncher,
     Simulation, SimulationConfig, Snapshots, Storm, StormLimit, Transfer,
 };
-pub use self::source_lines::SourceLine;
 pub use self::source_lines::sqlite::{SqliteResult, SqliteStatement, SqliteValue};
+pub use self::source_lines::{SourceLine, UnsupportedRuntime};
 pub use squall_kernel::{DiskFailure, StallPoint};
 
 /// Maximum number of nodes. Their addresses must fit in one small network.

@@ -171,6 +171,9 @@ impl ActivityLog<'_> {
             ActivityKind::Redeploy(text) => line("redeploy", text),
             ActivityKind::Stalled(text) => line("stall", text),
             ActivityKind::Failed(text) => line("failure", text),
+            ActivityKind::UnsupportedRuntime(runtime) => {
+                json!({ "kind": "runtime", "text": runtime.name, "supported": runtime.supported })
+            }
             ActivityKind::Truncated => json!({ "kind": "truncated" }),
             _ => return Vec::new(),
         }]

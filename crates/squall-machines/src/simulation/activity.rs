@@ -8,7 +8,7 @@ use squall_kernel::{DiskEvent, Frame, SDK_STREAMS, Segment};
 
 use super::{Simulation, State};
 use crate::source_lines::sqlite::{self, SqliteStatement};
-use crate::source_lines::{CallSource, LineReader, SourceLine};
+use crate::source_lines::{CallSource, LineReader, SourceLine, UnsupportedRuntime};
 
 /// The recording ends at this size.
 const RECORDED_BYTES_MAX: usize = 128 << 20;
@@ -97,6 +97,8 @@ pub enum ActivityKind {
     Sqlite(Box<SqliteStatement>),
     /// A power loss has discarded the commits to this SQLite database that had these times.
     LostCommits(String, Vec<u64>),
+    /// One of its programs has no source lines, because of its runtime. Each is listed once.
+    UnsupportedRuntime(UnsupportedRuntime),
 }
 
 /// A part of a TCP stream.
@@ -183,6 +185,9 @@ impl State {
 
     pub(super) fn record_reads(&mut self, node: usize) {
         let Some(recorder) = &mut self.recorder else { return };
+        for runtime in recorder.line_readers[node].take_unsupported() {
+            recorder.add(self.now, node, ActivityKind::UnsupportedRuntime(runtime));
+        }
         for (path, source) in recorder.line_readers[node].take_reads() {
             recorder.add_with_source(source, |it| it.add_read(self.now, node, display(&path)));
         }

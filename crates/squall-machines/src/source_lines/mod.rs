@@ -5,7 +5,8 @@
 //!
 //! # Invariants
 //!
-//! - A runtime is read only if its version is in a table of layouts. Otherwise there is no line.
+//! - A runtime is read only if its version is in a table of layouts. Otherwise there is no line,
+//!   and the activity names that version.
 //! - The memory is untrusted: every walk and every length has a limit.
 
 mod files;
@@ -14,6 +15,7 @@ mod node;
 mod process;
 mod python;
 pub(crate) mod sqlite;
+mod unsupported;
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -24,6 +26,7 @@ use squall_kernel::{CallEffect, DiskEvent, EffectCounts, Segment};
 
 pub(crate) use self::files::SourceFiles;
 use self::process::Process;
+pub use self::unsupported::UnsupportedRuntime;
 use crate::simulation::{Activity, ActivityKind};
 
 /// The number of the application's frames that are kept. The inner ones are often wrappers.
@@ -32,6 +35,8 @@ const OWN_FRAMES_MAX: usize = 3;
 const FRAMES_MAX: usize = 256;
 /// With more processes, all are forgotten, and are examined again when they next have an effect.
 const PROCESSES_MAX: usize = 32;
+/// Further unsupported runtimes of one machine are not named.
+const UNSUPPORTED_MAX: usize = 4;
 
 /// A line of the application.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -51,6 +56,12 @@ trait Runtime {
     /// where it stops early, and the frames so far remain valid.
     fn walk(&mut self, process: &Process, effect: &CallEffect, stack: &mut Stack<'_>)
     -> Option<()>;
+}
+
+/// A runtime that has been recognized in a process.
+enum Detected {
+    Readable(Box<dyn Runtime>),
+    Unsupported(UnsupportedRuntime),
 }
 
 /// The lines of one call.
@@ -78,13 +89,24 @@ struct Program {
 }
 
 impl Program {
-    fn detect(id: u32) -> Option<Self> {
+    /// Adds the process's runtime to `unsupported` if it is recognized, but cannot be read.
+    fn detect(id: u32, unsupported: &mut Vec<UnsupportedRuntime>) -> Option<Self> {
         let process = Process::open(id)?;
         let maps = process.maps()?;
-        let runtime = python::detect(&process, &maps)
+        let detected = python::detect(&process, &maps)
             .or_else(|| node::detect(&process, &maps))
-            .or_else(|| go::detect(&process, &maps))?;
-        Some(Self { process, runtime })
+            .or_else(|| go::detect(&process, &maps))
+            .or_else(|| UnsupportedRuntime::find_other(&maps).map(Detected::Unsupported))?;
+
+        match detected {
+            Detected::Readable(runtime) => Some(Self { process, runtime }),
+            Detected::Unsupported(runtime) => {
+                if unsupported.len() < UNSUPPORTED_MAX && !unsupported.contains(&runtime) {
+                    unsupported.push(runtime);
+                }
+                None
+            }
+        }
     }
 }
 
@@ -113,6 +135,9 @@ pub(crate) struct LineReader {
     /// The counts of the frames that have been matched.
     matched: EffectCounts,
     pub(crate) sqlite: sqlite::Observer,
+    /// The runtimes that cannot be read, and the number of them that have been reported.
+    unsupported: Vec<UnsupportedRuntime>,
+    reported_count: usize,
 }
 
 impl LineReader {
@@ -124,6 +149,8 @@ impl LineReader {
             reads: Vec::new(),
             matched: EffectCounts::default(),
             sqlite: sqlite::Observer::default(),
+            unsupported: Vec::new(),
+            reported_count: 0,
         }
     }
 
@@ -156,7 +183,8 @@ impl LineReader {
             self.programs.clear();
         }
         let program = self.programs.entry((effect.real_process, effect.executable.clone()));
-        let program = program.or_insert_with(|| Program::detect(effect.real_process)).as_mut()?;
+        let detect = || Program::detect(effect.real_process, &mut self.unsupported);
+        let program = program.or_insert_with(detect).as_mut()?;
 
         // The kernel keeps the root as an empty path.
         let cwd = &Path::new("/").join(files::to_path(&effect.cwd));
@@ -173,6 +201,12 @@ impl LineReader {
     /// Notes that SQLite's events before the turn's next frame precede the activity `index`.
     pub(crate) fn place_sqlite_events(&mut self, index: usize, at_ms: u64) {
         self.sqlite.place(&self.matched, index, at_ms);
+    }
+
+    /// Returns the unsupported runtimes that have been found since the last call.
+    pub(crate) fn take_unsupported(&mut self) -> Vec<UnsupportedRuntime> {
+        let first = std::mem::replace(&mut self.reported_count, self.unsupported.len());
+        self.unsupported[first..].to_vec()
     }
 
     /// Removes the reads that precede the turn's next frame, and returns their paths.

@@ -132,6 +132,13 @@ fn go_shows_no_text_of_an_edited_file_and_no_line_of_an_unknown_version() {
     program[header + 33..][..6].copy_from_slice(b"go1.99");
     fs::write(shell.path("app"), program).unwrap();
     assert!(run_app(&shell, "./app {db.ip}").iter().all(|step| step["code"].is_null()));
+
+    // A report of a failure names that version.
+    fs::write(shell.path("test.toml"), shell.read("test.toml").replace("true", "false")).unwrap();
+    let report = shell.run(&format!("test --cluster test.toml {FLAGS}"));
+    let words = Vec::from_iter(report.assert_code(1).stdout.split_whitespace()).join(" ");
+    assert!(words.contains("no source lines for Go 1.99"), "{report:#?}");
+    assert!(words.contains("(on app); they need Go 1.19 to "), "{report:#?}");
 }
 
 #[test]

@@ -8,11 +8,12 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use squall_kernel::CallEffect;
+use squall_runtimes::versions;
 
 use self::goroutines::{Goroutines, system_stack};
 use self::module::{Layout, Location, Module};
 use super::process::{Mapping, Process, mappings, take_unsigned};
-use super::{Runtime, SourceLine, Stack};
+use super::{Detected, Runtime, SourceLine, Stack, UnsupportedRuntime};
 
 /// The header of `.go.buildinfo`; see `debug/buildinfo`.
 const BUILD_INFO_MAGIC: &[u8] = b"\xff Go buildinf:";
@@ -39,33 +40,38 @@ struct Go {
     calls: BTreeMap<u64, Option<Vec<Location>>>,
 }
 
-pub(super) fn detect(process: &Process, maps: &str) -> Option<Box<dyn Runtime>> {
+pub(super) fn detect(process: &Process, maps: &str) -> Option<Detected> {
     // A database's shared memory is a writable file too, and is too large to search.
     let is_elf = |it: &Mapping<'_>| {
         it.is_start_of_file && process.array(it.addresses.start) == Some(*b"\x7fELF")
     };
     let mut programs = mappings(maps).filter(|it| !it.path.contains(".so")).filter(is_elf);
 
-    programs.find_map(|program| -> Option<Box<dyn Runtime>> {
+    programs.find_map(|program| {
         let data = mappings(maps).filter(|it| it.is_writable && it.path == program.path);
         let data = data.map(|it| it.addresses).reduce(|first, last| first.start..last.end)?;
         let bytes = process.available_bytes(data.start, data.end - data.start)?;
 
-        let (minor, main_module) = read_build_info(&bytes)?;
-        let module = Module::find(process, Layout::of(minor)?, data.start, &bytes)?;
-        Some(Box::new(Go {
+        let (version, main_module) = read_build_info(&bytes)?;
+        let Some(layout) = parse_minor(&version).and_then(Layout::of) else {
+            let runtime = UnsupportedRuntime::new(versions::Runtime::GO, &version);
+            return Some(Detected::Unsupported(runtime));
+        };
+
+        let module = Module::find(process, layout, data.start, &bytes)?;
+        Some(Detected::Readable(Box::new(Go {
             goroutines: Goroutines::find(process, &module.bss),
             library_dir: module.library_dir(process)?,
             module,
             main_module,
             built: modified(Path::new(program.path)),
             calls: BTreeMap::new(),
-        }))
+        })))
     })
 }
 
-/// Returns the minor version of Go, and the prefix of the main module's files.
-fn read_build_info(data: &[u8]) -> Option<(u32, String)> {
+/// Returns the version of Go, such as `1.22.5`, and the prefix of the main module's files.
+fn read_build_info(data: &[u8]) -> Option<(String, String)> {
     let index =
         data.chunks(BUILD_INFO_ALIGNMENT).position(|it| it.starts_with(BUILD_INFO_MAGIC))?;
     let mut rest = data.get(index * BUILD_INFO_ALIGNMENT + BUILD_INFO_BYTES..)?;
@@ -74,10 +80,18 @@ fn read_build_info(data: &[u8]) -> Option<(u32, String)> {
         rest.split_off(..length).map(String::from_utf8_lossy)
     };
 
-    let minor = take_string()?.strip_prefix("go1.")?.split(['.', ' ']).next()?.parse().ok()?;
+    // The toolchain may be `go1.22.5 X:boringcrypto`, or `devel go1.27-9c3f1e`.
+    let toolchain = take_string()?;
+    let version = toolchain.split(' ').find_map(|word| word.strip_prefix("go1."))?;
+
     let modules = take_string()?;
     let main = modules.lines().find_map(|line| line.strip_prefix("mod\t")?.split('\t').next());
-    Some((minor, format!("{}/", main.unwrap_or("."))))
+    Some((format!("1.{version}"), format!("{}/", main.unwrap_or("."))))
+}
+
+/// Returns 22 for `1.22.5`. A pre-release, such as `1.22rc1`, has none.
+fn parse_minor(version: &str) -> Option<u32> {
+    version.split('.').nth(1)?.parse().ok()
 }
 
 fn modified(path: &Path) -> Option<SystemTime> {

@@ -197,3 +197,17 @@ impl Module {
         u32::try_from(value).ok()
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use squall_runtimes::versions::Runtime;
+
+    use super::super::super::unsupported::listed_numbers;
+    use super::*;
+
+    #[test]
+    fn the_layouts_are_those_of_the_table_of_versions() {
+        let known: Vec<_> = (0..100).filter(|minor| Layout::of(*minor).is_some()).collect();
+        assert_eq!(known, listed_numbers(Runtime::GO));
+    }
+}

@@ -3,6 +3,9 @@
 use super::super::process::{Mapping, Process};
 
 const VERSION: &str = "_ZN2v88internal7Version6";
+/// It begins with the version of Node.js. A longer text is not a version.
+const METADATA: &str = "_ZN4node11per_process8metadataE";
+const RELEASE_BYTES_MAX: u64 = 48;
 const BYTECODE_SIZES: &str = "_ZN2v88internal11interpreter9Bytecodes14kBytecodeSizesE";
 const TYPES: [(Type, &str); 9] = [
     (Type::Function, "JSFunction__JS_FUNCTION_TYPE"),
@@ -80,6 +83,14 @@ const NODE_22: Offsets = Offsets {
 const NODE_24: Offsets = Offsets { shared_script: 40, ..NODE_22 };
 const NODE_26: Offsets = Offsets { has_position_flags: true, ..NODE_24 };
 
+/// Each major version of Node.js, with the version of V8 that all its releases have.
+const RELEASES: [(u32, (u32, u32), Offsets); 4] = [
+    (20, (11, 3), NODE_20),
+    (22, (12, 4), NODE_22),
+    (24, (13, 6), NODE_24),
+    (26, (14, 6), NODE_26),
+];
+
 pub(super) struct Layout {
     pub(super) offsets: Offsets,
     /// The size of each bytecode at each of the three scales. Some builds lack the symbol.
@@ -87,34 +98,52 @@ pub(super) struct Layout {
     types: Vec<(Type, u32)>,
 }
 
-impl Layout {
+/// The result of examining a file of Node.js.
+pub(super) enum Build {
+    Known(Layout),
+    /// Holds the version, and anything else that makes the build unknown.
+    Unknown(String),
+}
+
+impl Build {
+    /// Returns `None` unless the file contains V8.
     pub(super) fn read(process: &Process, file: &Mapping<'_>) -> Option<Self> {
-        let variables = file.variables(&["v8dbg_", VERSION, BYTECODE_SIZES])?;
+        let variables = file.variables(&["v8dbg_", VERSION, BYTECODE_SIZES, METADATA])?;
         let number = |prefix: &str, name: &str| {
             process.u32(variables.get(&format!("{prefix}{name}"))?.start)
         };
-        let offsets = match (number(VERSION, "major_E")?, number(VERSION, "minor_E")?) {
-            (11, 3) => NODE_20,
-            (12, 4) => NODE_22,
-            (13, 6) => NODE_24,
-            (14, 6) => NODE_26,
-            _ => return None,
+        let v8 = (number(VERSION, "major_E")?, number(VERSION, "minor_E")?);
+        let unknown = |remark: &str| {
+            let release = variables.get(METADATA).and_then(|at| read_release(process, at.start));
+            let release = release.unwrap_or_else(|| format!("with V8 {}.{}", v8.0, v8.1));
+            Some(Self::Unknown(format!("{release}{remark}")))
         };
 
-        // A build with compressed pointers has other offsets.
-        let shared = number("v8dbg_class_", "JSFunction__shared__SharedFunctionInfo")?;
+        let Some((.., offsets)) = RELEASES.into_iter().find(|(_, known, _)| *known == v8) else {
+            return unknown("");
+        };
+        let Some(shared) = number("v8dbg_class_", "JSFunction__shared__SharedFunctionInfo") else {
+            return unknown(" without V8's symbols for debuggers");
+        };
         if u64::from(shared) != offsets.function_shared {
-            return None;
+            return unknown(" with compressed pointers");
         }
 
         let sizes = variables.get(BYTECODE_SIZES);
         let types = TYPES.iter().filter_map(|(it, name)| Some((*it, number("v8dbg_type_", name)?)));
-        Some(Self {
+        Some(Self::Known(Layout {
             offsets,
             bytecode_sizes: sizes.and_then(|it| process.bytes(it.start, it.end - it.start)),
             types: types.collect(),
-        })
+        }))
     }
+}
+
+/// Reads a version such as `26.1.0` from a `std::string`, which has a pointer and then a length.
+fn read_release(process: &Process, string: u64) -> Option<String> {
+    let length = process.word(string + 8).filter(|length| *length <= RELEASE_BYTES_MAX)?;
+    let release = String::from_utf8(process.bytes(process.word(string)?, length)?).ok()?;
+    release.starts_with(|first: char| first.is_ascii_digit()).then_some(release)
 }
 
 /// A `field` is the address of a tagged value. Objects are addresses without their tags.
@@ -189,5 +218,18 @@ impl Heap<'_> {
 
     fn type_of(&self, object: u64) -> Option<u16> {
         self.process.array(self.any_object(object)? + MAP_TYPE).map(u16::from_le_bytes)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_runtimes::versions::Runtime;
+
+    use super::super::super::unsupported::listed_numbers;
+    use super::*;
+
+    #[test]
+    fn the_layouts_are_those_of_the_table_of_versions() {
+        assert_eq!(RELEASES.map(|(major, ..)| major).to_vec(), listed_numbers(Runtime::NODE));
     }
 }

@@ -10,10 +10,11 @@ mod promises;
 use std::collections::BTreeMap;
 
 use squall_kernel::{CallEffect, RawStack};
+use squall_runtimes::versions;
 
-use self::heap::{Heap, Layout, Type};
+use self::heap::{Build, Heap, Layout, Type};
 use super::process::{Process, mappings};
-use super::{FRAMES_MAX, Runtime, SourceLine, Stack};
+use super::{Detected, FRAMES_MAX, Runtime, SourceLine, Stack, UnsupportedRuntime};
 use crate::command::Modules;
 
 /// The distances of a frame's slots below its pointer, and of the return address above it.
@@ -42,10 +43,17 @@ struct Node {
 #[derive(Default)]
 struct Lines(BTreeMap<(String, usize), Option<SourceLine>>);
 
-pub(super) fn detect(process: &Process, maps: &str) -> Option<Box<dyn Runtime>> {
+pub(super) fn detect(process: &Process, maps: &str) -> Option<Detected> {
     let mut files = mappings(maps).filter(|it| it.name_after("node").is_some());
-    let layout = files.find_map(|file| Layout::read(process, &file))?;
-    Some(Box::new(Node { layout, modules: Modules::default(), lines: Lines::default() }))
+    Some(match files.find_map(|file| Build::read(process, &file))? {
+        Build::Known(layout) => {
+            let node = Node { layout, modules: Modules::default(), lines: Lines::default() };
+            Detected::Readable(Box::new(node))
+        }
+        Build::Unknown(version) => {
+            Detected::Unsupported(UnsupportedRuntime::new(versions::Runtime::NODE, &version))
+        }
+    })
 }
 
 impl Runtime for Node {

@@ -4,6 +4,8 @@ use super::super::process::Process;
 
 /// In `_Py_DebugOffsets`, the flag of a build without the GIL, whose objects have another header.
 const IS_FREE_THREADED: u64 = 16;
+/// The minor version from which `_PyRuntime` begins with that structure.
+pub(super) const FIRST_WITH_DEBUG_OFFSETS: u8 = 13;
 
 #[derive(Clone, Copy)]
 pub(super) struct Layout {
@@ -108,30 +110,48 @@ const V14: Layout = Layout {
 const V15: Layout = Layout { threads: Threads { id: 240, ..V14.threads }, ..V14 };
 
 impl Layout {
-    /// Returns the layout of Python 3.`minor`, whose `_PyRuntime` is at `runtime`.
-    pub(super) fn of(minor: u8, process: &Process, runtime: u64) -> Option<Self> {
-        match minor {
-            8 | 9 => Some(V8),
-            10 => Some(V10),
-            11 => Some(V11),
-            12 => Some(V12),
-            13 => V13.with_debug_offsets(process, runtime),
-            14 => V14.with_debug_offsets(process, runtime),
-            15 => V15.with_debug_offsets(process, runtime),
+    /// Returns the layout of a version of Python.
+    pub(super) const fn of(major: u8, minor: u8) -> Option<Self> {
+        match (major, minor) {
+            (3, 8 | 9) => Some(V8),
+            (3, 10) => Some(V10),
+            (3, 11) => Some(V11),
+            (3, 12) => Some(V12),
+            (3, 13) => Some(V13),
+            (3, 14) => Some(V14),
+            (3, 15) => Some(V15),
             _ => None,
         }
     }
 
-    fn with_debug_offsets(mut self, process: &Process, runtime: u64) -> Option<Self> {
-        if process.array(runtime)? != *b"xdebugpy" || process.u32(runtime + IS_FREE_THREADED)? != 0
-        {
-            return None;
-        }
-
+    /// Reads the offsets of `threads` from the `_PyRuntime` at `runtime`.
+    pub(super) fn with_debug_offsets(mut self, process: &Process, runtime: u64) -> Option<Self> {
         let Threads { interpreter, first, id, frame, .. } = &mut self.threads;
         for offset in [interpreter, first, id, frame] {
             *offset = process.word(runtime + *offset)?;
         }
         Some(self)
+    }
+}
+
+/// Returns `None` unless `runtime` is the address of a `_Py_DebugOffsets`.
+pub(super) fn is_free_threaded(process: &Process, runtime: u64) -> Option<bool> {
+    if process.array(runtime)? != *b"xdebugpy" {
+        return None;
+    }
+    Some(process.u32(runtime + IS_FREE_THREADED)? != 0)
+}
+
+#[cfg(test)]
+mod tests {
+    use squall_runtimes::versions::Runtime;
+
+    use super::super::super::unsupported::listed_numbers;
+    use super::*;
+
+    #[test]
+    fn the_layouts_are_those_of_the_table_of_versions() {
+        let known = (0..100).filter(|minor| Layout::of(3, *minor).is_some());
+        assert_eq!(known.map(u32::from).collect::<Vec<_>>(), listed_numbers(Runtime::PYTHON));
     }
 }

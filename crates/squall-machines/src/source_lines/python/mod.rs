@@ -9,12 +9,13 @@ use std::iter::successors;
 use std::path::Path;
 
 use squall_kernel::CallEffect;
+use squall_runtimes::versions;
 
-use self::layouts::{Format, Layout};
+use self::layouts::{FIRST_WITH_DEBUG_OFFSETS, Format, Layout, is_free_threaded};
 use self::tasks::Tasks;
 use super::files::read_text;
 use super::process::{Process, mappings};
-use super::{FRAMES_MAX, Runtime, Stack};
+use super::{Detected, FRAMES_MAX, Runtime, Stack, UnsupportedRuntime};
 
 /// The offsets that all known versions share.
 const OBJECT_TYPE: u64 = 8;
@@ -48,23 +49,45 @@ struct Python {
     own_files: BTreeMap<String, bool>,
 }
 
-pub(super) fn detect(process: &Process, maps: &str) -> Option<Box<dyn Runtime>> {
-    mappings(maps).find_map(|mapping| -> Option<Box<dyn Runtime>> {
+pub(super) fn detect(process: &Process, maps: &str) -> Option<Detected> {
+    let unsupported = |version: &str| {
+        Some(Detected::Unsupported(UnsupportedRuntime::new(versions::Runtime::PYTHON, version)))
+    };
+
+    mappings(maps).find_map(|mapping| {
         let name = mapping.name_after("python")?;
         let variables = mapping.variables(&["_PyRuntime", "Py_Version"])?;
-        let runtime = variables.get("_PyRuntime")?.start;
 
         // Before Python 3.11, only the file's name has the version.
-        let minor = match variables.get("Py_Version") {
-            Some(version) => match process.array(version.start)? {
-                [FINAL_RELEASE, _, minor, 3] => minor,
-                _ => return None,
-            },
-            None => name.strip_prefix("3.")?.split('.').next()?.parse().ok()?,
+        let [release, _, minor, major] = match variables.get("Py_Version") {
+            Some(version) => process.array(version.start)?,
+            None => parse_version(name)?,
         };
-        let layout = Layout::of(minor, process, runtime)?;
-        Some(Box::new(Python { runtime, layout, own_files: BTreeMap::new() }))
+        if release != FINAL_RELEASE {
+            return unsupported(&format!("{major}.{minor} as a pre-release"));
+        }
+        let Some(mut layout) = Layout::of(major, minor) else {
+            return unsupported(&format!("{major}.{minor}"));
+        };
+
+        // An executable may only load the library that has the interpreter.
+        let runtime = variables.get("_PyRuntime")?.start;
+        if minor >= FIRST_WITH_DEBUG_OFFSETS {
+            if is_free_threaded(process, runtime)? {
+                return unsupported(&format!("{major}.{minor} without the GIL"));
+            }
+            layout = layout.with_debug_offsets(process, runtime)?;
+        }
+        Some(Detected::Readable(Box::new(Python { runtime, layout, own_files: BTreeMap::new() })))
     })
+}
+
+/// Converts the end of a file's name, such as `3.7m.so`, to the bytes of `Py_Version`.
+fn parse_version(name: &str) -> Option<[u8; 4]> {
+    let mut numbers = name.split(|letter: char| !letter.is_ascii_digit());
+    let major = numbers.next()?.parse().ok()?;
+    let minor = numbers.next()?.parse().ok()?;
+    Some([FINAL_RELEASE, 0, minor, major])
 }
 
 impl Runtime for Python {
