@@ -7,14 +7,31 @@ use squall_servers::TestOutput;
 use squall_servers::command::{Delay, Schedule};
 
 const RECORDINGS: &str = "../crates/squall-servers/src/drivers/output/recordings";
+/// Each runner, with the starts of the messages with which its recorded tests fail.
+const RUNNERS: [(&str, &[&str]); 11] = [
+    ("go", &["calc_test.go:9: got 1, want 2"]),
+    ("rust", &["assertion `left == right` failed"]),
+    ("pytest", &["assert (4 / 2) == 3"]),
+    ("unittest", &["AssertionError: 2.0 != 3", "ZeroDivisionError"]),
+    ("node", &["got 2, want 3", "Error: got 2, want 3"]),
+    ("jest", &["got 2, want 3"]),
+    ("vitest", &["Error: got 2, want 3"]),
+    ("mocha", &["Error: got 2, want 3"]),
+    ("junit", &["java.lang.AssertionError: expected:<1>", "org.opentest4j.AssertionFailedError"]),
+    ("bun", &["got 2, want 3", "expect(received).toBe(expected)"]),
+    ("deno", &["Error: got 2, want 3"]),
+];
+
+fn read_recordings(runner: &str) -> String {
+    let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join(RECORDINGS);
+    fs::read_to_string(dir.join(format!("{runner}.txt"))).unwrap()
+}
 
 #[test]
 fn each_runners_tests_are_counted_and_its_failures_named() {
     let mut checked = 0;
-    for runner in ["go", "rust", "pytest", "unittest", "node", "jest", "vitest", "mocha", "junit"] {
-        let file =
-            Path::new(env!("CARGO_MANIFEST_DIR")).join(RECORDINGS).join(format!("{runner}.txt"));
-        for recording in fs::read_to_string(file).unwrap().split(">>> ").skip(1) {
+    for (runner, _) in RUNNERS {
+        for recording in read_recordings(runner).split(">>> ").skip(1) {
             let (header, text) = recording.split_once('\n').unwrap();
             let output = TestOutput::new(text);
 
@@ -37,6 +54,39 @@ fn each_runners_tests_are_counted_and_its_failures_named() {
         }
     }
     assert!(checked > 120, "{checked}");
+}
+
+#[test]
+fn each_runners_failed_tests_have_their_assertion() {
+    for (runner, messages) in RUNNERS {
+        let mut found = Vec::new();
+        for recording in read_recordings(runner).split(">>> ") {
+            let output = TestOutput::new(recording);
+            for test in output.failed_tests() {
+                let assertion = output.assertion_of(&test).unwrap_or_default();
+                let index = messages.iter().position(|start| assertion.starts_with(start));
+                found.push(index.unwrap_or_else(|| panic!("{assertion:?} in {recording}")));
+            }
+        }
+        assert!((0..messages.len()).all(|index| found.contains(&index)), "{runner}: {found:?}");
+    }
+}
+
+#[test]
+fn an_assertion_is_not_taken_from_another_test_or_an_earlier_exception() {
+    let go = "=== RUN   TestA\n    a_test.go:3: starting\n    a_test.go:5: lost\n\
+              --- FAIL: TestA (0.00s)\n=== RUN   TestB\n    a_test.go:9: fine\n\
+              --- PASS: TestB (0.00s)\n=== RUN   TestC\n--- FAIL: TestC (0.00s)\nFAIL\n";
+    assert_eq!(TestOutput::new(go).assertion_of("TestA").unwrap(), "a_test.go:5: lost");
+    assert_eq!(TestOutput::new(go).assertion_of("TestC"), None);
+
+    let pytest = "____ Cart.test_a ____\nE   KeyError: 1\n\nDuring handling:\n_ _ _ _\n\
+                  E   assert 1 == 2\nE    +  where 1 = f()\n____ test_b ____\nE   assert 3\n";
+    let assertion = TestOutput::new(pytest).assertion_of("t.py::Cart::test_a");
+    assert_eq!(assertion.unwrap(), "assert 1 == 2");
+
+    let tap = "not ok 1 - a\n  ---\n  error: |-\n    Expected equal values:\n    \n    1 !== 2\n";
+    assert_eq!(TestOutput::new(tap).assertion_of("a").unwrap(), "Expected equal values: 1 !== 2");
 }
 
 #[test]

@@ -6,11 +6,15 @@ use super::runner::EXCERPT_LINES;
 
 /// Returns the lines about the failure of `test`, which is one of the `failed` tests.
 ///
-/// Runners name a test before its failure, and again in a summary. A section extends to the name of
-/// another failed test, and a test's longest section has its details.
+/// Most runners name a test before its failure, and again in a summary. A section extends to the
+/// name of another failed test, and a test's longest section has its details.
 pub(crate) fn excerpt_of(test: &str, failed: &[String], output: &str) -> String {
     if failed.len() < 2 {
         return TestOutput::new(output).excerpt(EXCERPT_LINES).join("\n");
+    }
+
+    if let Some(text) = TestOutput::new(output).output_before(test) {
+        return TestOutput::new(&text).excerpt(EXCERPT_LINES).join("\n");
     }
 
     let mut sections = vec![Vec::new()];

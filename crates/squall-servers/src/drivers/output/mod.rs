@@ -1,6 +1,9 @@
 //! Reads the output of common test runners. Each has a parser of its own, and one output may come
 //! from several of them.
 
+mod assertions;
+mod bun;
+mod deno;
 mod go;
 mod java;
 mod javascript;
@@ -11,7 +14,7 @@ mod rust;
 /// It returns `None` unless the lines are from its runner.
 type Parser = fn(&[&str]) -> Option<Summary>;
 
-const PARSERS: [Parser; 9] = [
+const PARSERS: [Parser; 11] = [
     java::parse,
     go::parse,
     rust::parse,
@@ -21,6 +24,8 @@ const PARSERS: [Parser; 9] = [
     javascript::parse_jest,
     javascript::parse_vitest,
     javascript::parse_mocha,
+    bun::parse,
+    deno::parse,
 ];
 /// The starts of the lines at which a failure's details begin, with the number of earlier lines
 /// that belong to them.
@@ -174,6 +179,20 @@ impl<'a> TestOutput<'a> {
         });
         let start = start.unwrap_or(lines.len().saturating_sub(count));
         lines[start..].iter().copied().take(count).map(truncate).collect()
+    }
+
+    /// Returns the assertion or the error with which a test has failed, in one line.
+    #[must_use]
+    pub fn assertion_of(self, test: &str) -> Option<String> {
+        let lines = Vec::from_iter(self.0.lines());
+        assertions::find(test, &lines).as_deref().map(truncate)
+    }
+
+    /// Returns the output about a failed test, if its runner names a test only after that output.
+    #[must_use]
+    pub fn output_before(self, test: &str) -> Option<String> {
+        let lines = Vec::from_iter(self.0.lines());
+        assertions::bun_section(test, &lines).map(|section| section.join("\n"))
     }
 
     /// Returns the sums over all runners, or `None` if the output does not show them.
