@@ -6,7 +6,7 @@ use crate::shell::{CommandOutput, Shell};
 
 /// Fails if the writer is delayed by 20 ms.
 const RACE: &str = "(: > $TMPDIR/ready) & sleep 0.02\ntest -e $TMPDIR/ready || \
-                    { echo '--- FAIL: TestReady (0.02s)'; exit 1; }";
+                    { echo '--- FAIL: TestReady (0.02s)'; echo '    a_test.go:7: early'; exit 1; }";
 
 pub(crate) fn run(shell: &Shell, line: &str, command: &str) -> CommandOutput {
     let output = shell.command(line).args(["--command", command]).output().unwrap();
@@ -37,6 +37,7 @@ fn a_race_is_found_with_its_delay_and_replays_even_with_a_print_statement() {
     });
     assert_eq!(plans[0], plans[1]);
     assert!(shell.read("out.xml").contains("TestReady failed"));
+    assert!(shell.read("out.xml").contains(r#"message="a_test.go:7: early""#));
     shell.run("replay").assert_code(1).assert_stdout_contains("identical run");
     fs::write(shell.path("test.sh"), format!("test $SKIP && exit\n{RACE}")).unwrap();
     let output = shell.command("replay").env("SKIP", "1").output().unwrap();

@@ -4,6 +4,7 @@ use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use serde_json::{Value, json};
+use squall_servers::TestOutput;
 use squall_terminal::out::{escape_for_display, format_thousands, pluralize, shell_quote};
 use squall_workbench::command_hunt::TestRun;
 use squall_workbench::manifest;
@@ -30,13 +31,18 @@ struct FailedTest {
     runs: u64,
     /// Its index in [`Suite::plans`], unless it also fails in the saved run.
     plan: Option<usize>,
-    /// The output about its first failure, and the time of that failure.
+    /// The output about its first failure, and the assertion and the time of that failure.
     excerpt: String,
+    assertion: Option<String>,
     failed_at: Instant,
 }
 
 fn names(run: &TestRun) -> &[String] {
     if run.failed_tests.is_empty() { run.failure.as_slice() } else { &run.failed_tests }
+}
+
+fn assertion_of(test: &str, run: &TestRun) -> Option<String> {
+    TestOutput::new(&Details::of(run).text).assertion_of(test)
 }
 
 impl Suite {
@@ -51,6 +57,7 @@ impl Suite {
                     runs: 1,
                     plan: Some(self.plans.len()),
                     excerpt: excerpt_of(name, &run.failed_tests, &Details::of(run).text),
+                    assertion: assertion_of(name, run),
                     failed_at: Instant::now(),
                 });
             }
@@ -90,15 +97,13 @@ impl Suite {
         story: &str,
         begun: Instant,
     ) -> Vec<CaseResult> {
-        let case = |name: &String, report, plan| {
+        let case = |name: &String, assertion: Option<String>, report: &str, plan| {
             let first = self.tests.iter().find(|test| test.name == *name);
+            let count = format!("failed in {}", pluralize(first.map_or(1, |it| it.runs), "run"));
             CaseResult {
                 test: Some(name.clone()),
-                reason: Some(format!(
-                    "failed in {}",
-                    pluralize(first.map_or(1, |it| it.runs), "run")
-                )),
-                report,
+                report: format!("{report}\n\n{count}"),
+                reason: assertion.or(Some(count)),
                 plan: Some(plan),
                 took: Some(first.map_or_else(Instant::now, |it| it.failed_at) - begun),
             }
@@ -111,10 +116,10 @@ impl Suite {
                 1 => story.to_owned(),
                 _ => excerpt_of(name, &saved.failed_tests, &Details::of(saved).text),
             };
-            cases.push(case(name, report, dir.to_owned()));
+            cases.push(case(name, assertion_of(name, saved), report.trim_end(), dir.to_owned()));
         }
         for test in self.tests.iter().filter(|test| test.plan.is_some()) {
-            cases.push(case(&test.name, test.excerpt.clone(), test.path(dir)));
+            cases.push(case(&test.name, test.assertion.clone(), &test.excerpt, test.path(dir)));
         }
         cases
     }

@@ -25,7 +25,8 @@ pub(crate) fn failed_driver_tests(checked: &CheckedRun, dir: &Path) -> Vec<Drive
         for name in &names {
             let driver = failure.node.clone();
             let excerpt = excerpt_of(name, &names, &output);
-            tests.push(DriverTest { name: name.clone(), driver, excerpt });
+            let assertion = TestOutput::new(&output).assertion_of(name);
+            tests.push(DriverTest { name: name.clone(), driver, excerpt, assertion });
         }
     }
     tests

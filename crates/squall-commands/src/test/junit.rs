@@ -41,6 +41,7 @@ pub(crate) struct DriverTest {
     pub(crate) driver: String,
     /// The lines of the driver's output about this test.
     pub(crate) excerpt: String,
+    pub(crate) assertion: Option<String>,
 }
 
 /// The output file and the test cases collected for it.
@@ -148,16 +149,17 @@ impl JunitReport {
 
         let replay = format!("squall replay {}", shell_quote(&dir.to_string_lossy()));
         let story = story::format(plan, checked, Some(dir));
-        for DriverTest { name, driver, excerpt } in tests {
+        for DriverTest { name, driver, excerpt, assertion } in tests {
             if self.cases.iter().any(|case| case.test.as_ref() == Some(&name)) {
                 continue;
             }
+            let origin = format!("failed in the driver {driver}");
             self.add(TestCase {
                 seed: plan.seed,
                 test: Some(name),
                 verdict: RunVerdict::Broken,
-                reason: Some(format!("failed in the driver {driver}")),
-                details: format!("{replay}\n\n{excerpt}\n\n{story}"),
+                details: format!("{replay}\n\n{origin}:\n{excerpt}\n\n{story}"),
+                reason: assertion.or(Some(origin)),
                 seconds: took.map(|took| took.as_secs_f64()),
             });
         }

@@ -71,6 +71,7 @@ class Suite(unittest.TestCase):
             let (attributes, details) = case.split_once("squall replay ").expect(case);
             assert!(attributes.contains(&format!("test_{own}")), "{case}");
             assert!(attributes.contains(" time="), "{case}");
+            assert!(attributes.contains(&format!("message=\"AssertionError: no {own}")), "{case}");
             assert!(details.contains(&format!("AssertionError: no {own}")), "{case}");
             assert!(!details.contains(&format!("no {other}")), "{case}");
         }
