@@ -33,7 +33,8 @@ fn main() -> ExitCode {
     debug::set_project_lookup(squall_learn::find_project_starter);
     squall_raft_kv::script::isolate("__scripts");
     let typed = cli::normalize_lists(cli::normalize_dashes(std::env::args_os().collect()));
-    if let Some(why) = cli::check_fault_separators(&typed) {
+    let mistake = cli::check_fault_separators(&typed).or_else(|| cli::check_command_quotes(&typed));
+    if let Some(why) = mistake {
         return Failure::usage(why).report();
     }
     let cli = match Cli::try_parse_from(&typed) {

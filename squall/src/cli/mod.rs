@@ -18,7 +18,8 @@ use squall_learn::cli::{learn, new};
 pub(crate) use self::backup::{BackupArgs, RestoreArgs, StoreArgs};
 pub(crate) use self::node::NodeArgs;
 pub(crate) use self::usage_errors::{
-    check_fault_separators, normalize_dashes, normalize_lists, report_usage_error,
+    check_command_quotes, check_fault_separators, normalize_dashes, normalize_lists,
+    report_usage_error,
 };
 
 /// The text printed when `squall` is run without arguments.

@@ -10,7 +10,8 @@ use squall_world::faults::parse_list;
 
 use super::Cli;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::print_stderr;
+use squall_terminal::out::{escape_for_display, print_stderr, shell_quote};
+use squall_terminal::suggestions::is_typo;
 
 /// Reports a usage error in one line and returns exit code 64, overriding clap's default. Help and
 /// version requests return 0.
@@ -113,4 +114,39 @@ pub(crate) fn check_fault_separators(args: &[OsString]) -> Option<String> {
     let faults: Vec<&str> = faults.map(|arg| arg.trim_matches(',')).collect();
     (faults.len() > 1)
         .then(|| format!("separate faults with commas: --nemesis {}", faults.join(",")))
+}
+
+/// Returns an error message if `--command` is followed by flags of that command, as in
+/// `--command python3 -m unittest`. Otherwise they would be reported as squall's own.
+pub(crate) fn check_command_quotes(args: &[OsString]) -> Option<String> {
+    let words: Vec<&str> = args.iter().filter_map(|arg| arg.to_str()).collect();
+    let at =
+        words.iter().take_while(|word| **word != "--").position(|word| *word == "--command")?;
+    let (program, rest) = words[at + 1..].split_first()?;
+    if program.starts_with('-') || program.contains(' ') {
+        return None;
+    }
+
+    // The command presumably extends to the next flag that is, or resembles, one of the verb's.
+    let cli = Cli::command();
+    let verb = cli.find_subcommand(words.get(1)?)?;
+    let mut flags = vec!["help"];
+    for arg in verb.get_arguments() {
+        flags.extend(arg.get_long().into_iter().chain(arg.get_all_aliases().into_iter().flatten()));
+    }
+    let is_own = |word: &str| {
+        let name = word.strip_prefix("--").and_then(|flag| flag.split('=').next());
+        word == "-h" || name.is_some_and(|name| is_typo(name, &flags))
+    };
+    let arguments: Vec<&str> = rest.iter().copied().take_while(|word| !is_own(word)).collect();
+
+    let flag = arguments.iter().find(|word| word.starts_with('-') && **word != "--")?;
+    let quoted = arguments.iter().map(|word| shell_quote(word));
+    let command = quoted.fold((*program).to_owned(), |command, word| format!("{command} {word}"));
+    let message = format!(
+        "unexpected {flag}: if it belongs to the command, put quotes around the whole command, as \
+         in --command {}",
+        shell_quote(&command)
+    );
+    flags.contains(&"command").then(|| escape_for_display(&message).into_owned())
 }
