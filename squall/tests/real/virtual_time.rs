@@ -191,6 +191,27 @@ fn background_timer_is_detected() {
     });
 }
 
+/// Bun reports no pending timers, so the library cannot tell there when a turn has ended.
+#[test]
+#[ignore = "needs Node.js"]
+fn a_node_that_awaits_a_timer_on_bun_is_not_reported_as_silent() {
+    const NODE: &str = r#"#!/usr/bin/env node
+globalThis.Bun = {};
+process.getActiveResourcesInfo = () => [];
+const node = new (require("./squall").Node)();
+node.on("echo", async (msg) => {
+  await new Promise((resolve) => setTimeout(resolve, 20));
+  node.reply(msg, { type: "echo_ok", echo: msg.get("echo") });
+});
+node.run();
+"#;
+    let shell = build_starter(&JAVASCRIPT, "echo");
+    fs::write(shell.path("mine/node.js"), NODE).unwrap();
+    let load = "--node-count 1 --rate 10 --time-limit 0.5 --recovery 0 --seed 1";
+    let ended = run(&shell, &format!("test -w echo --bin mine/node.js {load}"));
+    ended.assert_code(0).assert_last_line(HELD);
+}
+
 /// After a program is fixed, the suggested replay command gives a verdict on the new version.
 #[test]
 fn replay_of_a_fixed_program_is_checked_and_saved() {

@@ -102,7 +102,7 @@ fn inline_args_error(name: &str) -> Option<String> {
 pub(super) const INTERPRETERS: &[(&str, &[&str])] = &[
     ("python", &["py"]),
     ("node", &["js", "cjs", "mjs", "ts", "mts"]),
-    ("deno", &["js", "mjs", "ts", "mts"]),
+    ("deno", &["js", "cjs", "mjs", "ts", "mts"]),
     ("bun", &["js", "cjs", "mjs", "ts", "mts"]),
     ("ruby", &["rb"]),
     ("perl", &["pl"]),

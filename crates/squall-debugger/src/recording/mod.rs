@@ -217,7 +217,9 @@ impl fmt::Display for RecordingError {
         f.write_str(match self {
             Self::RealTime => "the run used real time, so it cannot be repeated",
             Self::Layer => "the nodes ran on the system-call layer",
-            Self::Language => "only Python, JavaScript, TypeScript and Go source can be recorded",
+            Self::Language => {
+                "only Go source, and scripts that run on Python or Node.js, can be recorded"
+            }
             Self::Diverged => {
                 "a replay differs from the run; the program has changed, or is not deterministic"
             }
