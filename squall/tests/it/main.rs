@@ -31,6 +31,7 @@ mod replays;
 mod reports;
 mod rules;
 mod runner_output;
+mod runtime_versions;
 mod saved_runs;
 mod sessions;
 mod shards;
