@@ -36,6 +36,7 @@ use squall_machines::{Machines, Stream};
 use squall_node::{Refusal, code};
 
 pub use self::http::get as http_get;
+pub use self::http::har::{Draft, draft_from_har};
 pub use self::http::mapping::{
     configure as configure_mapping, configure_for_operations as configure_mapping_for_operations,
     configure_with_browser as configure_mapping_with_browser,

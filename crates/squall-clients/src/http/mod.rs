@@ -2,6 +2,7 @@
 
 mod browser;
 mod escape;
+pub(crate) mod har;
 mod html;
 pub(crate) mod mapping;
 mod reply;
