@@ -15,6 +15,7 @@ mod other_languages;
 mod programs;
 mod rust_build;
 mod rust_project;
+mod web;
 
 use std::path::{Path, PathBuf};
 
@@ -227,6 +228,11 @@ pub fn run(args: &NewArgs) -> Result<u8, Failure> {
         let (language, workload) = (&args.workload, shell_quote(&args.language));
         let text = format!("{language} comes first; try: squall new {language} {workload}");
         return Err(Failure::usage(text));
+    }
+    if args.har.is_some() && (args.language != "cluster" || args.workload != web::WEB_ARG) {
+        return Err(Failure::usage(
+            "--har needs the template web: squall new cluster web --har FILE",
+        ));
     }
     if let Some(done) =
         clusters::create_if_requested(args).or_else(|| programs::create_if_requested(args))

@@ -10,7 +10,9 @@ Examples:
   squall new go kafka --dir my-log
   squall new python worker                a task worker for squall run queue
   squall new typescript chat-client       a client for squall run chat
-  squall new cluster shop                 a test of your own application
+  squall new cluster web                  a test of the web application in this directory
+  squall new cluster web --har app.har    the same, with requests that a browser has recorded
+  squall new cluster shop                 an example with its own operations and check
   squall new cluster etcd                 a test of real servers
   squall new python adapter               a client for testing any other server";
 
@@ -22,10 +24,13 @@ pub struct NewArgs {
     /// Workload that the node implements, such as echo or broadcast. To generate a client instead,
     /// pass worker or chat-client (python, typescript), or adapter (python, typescript, go). The
     /// examples for cluster are etcd, redis, redis-sentinel, redis-cluster, postgres, sqlite, nats,
-    /// beanstalkd, pysyncobj, http, shop and squall.
+    /// beanstalkd, pysyncobj, http, shop, web and squall.
     #[arg(default_value = "echo")]
     pub(crate) workload: String,
-    /// Output directory [default: the workload's name].
+    /// Output directory [default: the workload's name, or . for web].
     #[arg(long, value_name = "DIR")]
     pub(crate) dir: Option<PathBuf>,
+    /// Draft the requests of cluster web from this HAR file, without its credentials.
+    #[arg(long, value_name = "FILE")]
+    pub(crate) har: Option<PathBuf>,
 }

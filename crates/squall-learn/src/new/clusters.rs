@@ -3,6 +3,7 @@
 
 use std::path::{Path, PathBuf};
 
+use super::web::{self, WEB_ARG};
 use super::{FileSet, GO_MOD, PACKAGE_JSON, TSCONFIG, missing_language_error, unknown_name_error};
 use crate::cli::NewArgs;
 use squall_terminal::exit::Failure;
@@ -93,7 +94,10 @@ pub(super) fn create_if_requested(args: &NewArgs) -> Option<Result<u8, Failure>>
 }
 
 fn create_example(args: &NewArgs) -> Result<u8, Failure> {
-    let names = || EXAMPLES.iter().map(|(name, _)| *name);
+    if args.workload == WEB_ARG {
+        return web::create(args);
+    }
+    let names = || EXAMPLES.iter().map(|(name, _)| *name).chain([WEB_ARG]);
     let Some((name, sources)) = EXAMPLES.iter().find(|(name, _)| *name == args.workload) else {
         // clap supplies the default workload if no name is given.
         if args.workload == "echo" {
@@ -125,12 +129,14 @@ fn create_example(args: &NewArgs) -> Result<u8, Failure> {
     )
 }
 
-/// Replaces each `<<first|second>>` with the alternative that has this index.
-fn expand_alternatives(text: &str, index: usize) -> String {
+/// Replaces each `<<first|second>>` with the alternative that has this index. A line that becomes
+/// empty is removed.
+pub(super) fn expand_alternatives(text: &str, index: usize) -> String {
     let line = |line: &str| {
         let (before, rest) = line.split_once("<<")?;
         let (alternatives, after) = rest.split_once(">>")?;
-        Some([before, alternatives.split('|').nth(index)?, after].concat())
+        let line = [before, alternatives.split('|').nth(index)?, after].concat();
+        Some(if line == "\n" { String::new() } else { line })
     };
     text.split_inclusive('\n').map(|it| line(it).unwrap_or_else(|| it.to_owned())).collect()
 }
