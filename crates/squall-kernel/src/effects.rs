@@ -1,38 +1,32 @@
-//! Lets squall read the stack of a thread that has just sent a request or used its data.
+//! Lets squall read the stack of a thread that has just used its data, sent or received a request,
+//! or sent a response.
 //!
 //! The process waits within the call, and no simulated time passes, so the run does not change.
 
 use alloc::vec::Vec;
 
 use crate::calls::{Caller, Outcome};
+use crate::descriptors::FileId;
+use crate::kernel::Kernel;
 use crate::{Args, Call, CallEffect, DiskEvent, EffectCounts, Segment};
 
-/// The request that a thread has received and has not answered yet.
+/// The transfer that the current call has made on a TCP connection.
 #[derive(Clone, Copy, Default)]
-pub(crate) enum Serving {
-    #[default]
-    Idle,
-    Request {
-        end: u64,
-        received_ns: u64,
-    },
-    /// It has had two at once, as an event loop does, so its calls may belong to any request.
-    Multiplexed,
+pub(crate) struct SocketUse {
+    /// The machine's end, if it has accepted the connection, or else 0.
+    accepted_end: u64,
+    is_read: bool,
+    is_polled: bool,
+    pub(crate) is_whole_write: bool,
 }
 
-impl Serving {
-    pub(crate) const fn receive(&mut self, end: u64, received_ns: u64) {
-        match *self {
-            Self::Idle => *self = Self::Request { end, received_ns },
-            Self::Request { end: own, .. } if own == end => {}
-            _ => *self = Self::Multiplexed,
-        }
-    }
-
-    pub(crate) const fn respond(&mut self, end: u64) {
-        if matches!(*self, Self::Request { end: own, .. } if own == end) {
-            *self = Self::Idle;
-        }
+impl Kernel {
+    /// Notes a transfer at a TCP connection's `end`.
+    pub(crate) fn note_socket_use(&mut self, id: FileId, end: u64, is_read: bool) {
+        // The end that has accepted the connection is odd.
+        let accepted_end = if end % 2 == 1 { end } else { 0 };
+        let is_polled = !self.file(id).watchers.is_empty();
+        self.socket_use = SocketUse { accepted_end, is_read, is_polled, is_whole_write: false };
     }
 }
 
@@ -62,9 +56,12 @@ impl Caller<'_> {
     pub(crate) fn dispatch_and_report(&mut self, call: Call, args: Args) -> Outcome {
         let before = self.kernel.effects.clone();
         let outcome = self.dispatch(call, args);
-        if self.kernel.config.reports_effects && self.kernel.effects != before {
+
+        let is_serving = self.kernel.socket_use.accepted_end != 0;
+        if self.kernel.config.reports_effects && (is_serving || self.kernel.effects != before) {
             self.report_effect(before, Vec::new());
         }
+        self.kernel.socket_use = SocketUse::default();
         outcome
     }
 
@@ -78,6 +75,7 @@ impl Caller<'_> {
 
         let process = &self.kernel.processes[&self.pid];
         let [instruction, stack, frame, link] = self.host.pointers(self.tid, &thread.context);
+        let SocketUse { accepted_end, is_read, is_polled, is_whole_write } = self.kernel.socket_use;
         let effect = CallEffect {
             after: self.kernel.effects.clone(),
             executable: process.executable.clone(),
@@ -87,10 +85,11 @@ impl Caller<'_> {
             frame,
             link,
             thread: self.tid,
-            received_ns: match thread.serving {
-                Serving::Request { received_ns, .. } => received_ns,
-                _ => 0,
-            },
+            received_ns: if is_read { self.kernel.clock.now } else { 0 },
+            accepted_end,
+            descriptor: thread.attempt.call.map_or(0, |(_, args)| args[0] as u32),
+            is_polled,
+            is_whole_write,
             ..effect
         };
         self.host.await_inspection(self.tid, &thread.context, effect);

@@ -413,7 +413,7 @@ wire! {
 }
 
 wire! {
-    /// A call that has sent a request or used the data, and the state of its thread.
+    /// A call that has used the data or a TCP connection, and the state of its thread.
     struct CallEffect {
         /// The start of its output.
         before: EffectCounts,
@@ -439,8 +439,16 @@ wire! {
         read_path: Vec<u8>,
         /// The thread's ID.
         thread: u32,
-        /// The time at which the thread received the one request that it serves, or else 0.
+        /// The time at which it has read a part of a request from `accepted_end`, or else 0.
         received_ns: u64,
+        /// The end of the accepted connection that it has read or written, or else 0.
+        accepted_end: u64,
+        /// The file descriptor of its connection.
+        descriptor: u32,
+        /// Whether an epoll instance watches that connection, as that of an event loop does.
+        is_polled: bool,
+        /// Whether it has written all the bytes that it was given.
+        is_whole_write: bool,
         /// Its use of SQLite, if that is the only reason for this report.
         sqlite: Option<SqliteEvent>,
     }

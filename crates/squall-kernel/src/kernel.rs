@@ -8,6 +8,7 @@ use crate::abi::SECOND;
 use crate::delays::Delays;
 use crate::descriptors::Files;
 use crate::disk::Disk;
+use crate::effects::SocketUse;
 use crate::frames::{Config, EffectCounts, Frame, TURN_NS, Turn};
 use crate::net::Network;
 use crate::probes::Probe;
@@ -72,6 +73,7 @@ pub struct Kernel {
     /// Only a machine that runs alone has these.
     pub(crate) delays: Option<Delays>,
     pub(crate) probe: Probe,
+    pub(crate) socket_use: SocketUse,
     /// The output of this turn so far.
     pub(crate) effects: EffectCounts,
     pub(crate) outbox: Vec<Frame>,

@@ -186,6 +186,9 @@ impl Kernel {
             stream.credit = stream.credit.saturating_sub(bytes.len() as u64);
             let route = (stream.end, stream.is_local);
             let is_remote = stream.kind == Kind::Tcp && !stream.is_local;
+            if stream.kind == Kind::Tcp {
+                self.note_socket_use(id, route.0, false);
+            }
             if is_remote && let Some(count) = self.variations.draw_split(bytes.len()) {
                 self.transmit(route, Segment::Data { bytes: bytes.drain(..count).collect() });
                 self.transmit(route, Segment::Gap);
@@ -278,6 +281,7 @@ impl Caller<'_> {
         let (done, wanted) = (self.thread().attempt.progress, buffers.len());
         let stream = self.kernel.stream(id)?;
         let (kind, state, is_shut) = (stream.kind, stream.state, stream.is_read_shut);
+        let end = stream.end;
         if stream.has_data() {
             let available = stream.lengths.front().copied().unwrap_or(stream.received.len());
             let mut count = available.min((wanted - done) as usize);
@@ -285,9 +289,8 @@ impl Caller<'_> {
             let bytes = self.kernel.stream(id)?.received.make_contiguous()[..count].to_vec();
             self.scatter(buffers, done, &bytes).inspect_err(|_| self.kernel.release_all(&files))?;
             if flags & MSG_PEEK == 0 {
-                if let Some(end) = self.observed_end(id) {
-                    let now = self.kernel.clock.now;
-                    self.thread().serving.receive(end, now);
+                if kind == Kind::Tcp {
+                    self.kernel.note_socket_use(id, end, true);
                 }
                 self.kernel.consume(id, count)?;
             }
@@ -317,21 +320,8 @@ impl Caller<'_> {
         self.settle(outcome).map(Received::from_count)
     }
 
-    /// Returns the end of an accepted TCP connection, if the run reports effects.
-    fn observed_end(&mut self, id: FileId) -> Option<u64> {
-        if !self.kernel.config.reports_effects {
-            return None;
-        }
-        let stream = self.kernel.stream(id).ok()?;
-        (stream.kind == Kind::Tcp && stream.end % 2 == 1).then_some(stream.end)
-    }
-
     /// Waits until `needed` bytes can be written, and returns how many can.
     pub(crate) fn wait_for_room(&mut self, id: FileId, needed: u64, flags: u64) -> Outcome {
-        if let Some(end) = self.observed_end(id) {
-            self.thread().serving.respond(end);
-        }
-
         let stream = self.kernel.stream(id)?;
         let (kind, state, credit) = (stream.kind, stream.state, stream.credit);
         let is_broken = stream.is_write_shut || state == State::Idle;
@@ -377,6 +367,7 @@ impl Caller<'_> {
             self.kernel.send_bytes(id, bytes);
             let done = self.thread().attempt.progress;
             if done >= accepted {
+                self.kernel.socket_use.is_whole_write = done == length;
                 // After a short write, an edge-triggered program waits for this event.
                 if done < length {
                     self.kernel.notify(id, WRITABLE);

@@ -60,7 +60,6 @@ pub(crate) struct Thread {
     pub(crate) context: Vec<u8>,
     pub(crate) attempt: Attempt,
     pub(crate) wait: Wait,
-    pub(crate) serving: crate::effects::Serving,
     pub(crate) deadline: u64,
     /// It gets no CPU before this time, even if its wait is over.
     pub(crate) stalled_until: u64,
