@@ -26,6 +26,7 @@
 //! - Containers never write to the user's files, and file corruption follows no link out of a data
 //!   directory.
 
+mod attribution;
 mod backend;
 mod clock;
 pub mod command;
@@ -57,6 +58,7 @@ use std::time::Duration;
 
 use tokio::io::{AsyncRead, AsyncWrite};
 
+pub use self::attribution::{Attribution, Owner, ServedRequest};
 pub use self::backend::{Backend, Unavailable};
 pub use self::clock::Clock;
 pub use self::compose::{
