@@ -7,6 +7,7 @@ use squall_history::observations::Observation;
 use squall_kernel::{DiskEvent, Frame, SDK_STREAMS, Segment};
 
 use super::{Simulation, State};
+use crate::attribution::{Attribution, Owner, Tracker};
 use crate::source_lines::sqlite::{self, SqliteStatement};
 use crate::source_lines::{CallSource, LineReader, SourceLine, UnsupportedRuntime};
 
@@ -36,8 +37,12 @@ pub struct Activity {
     pub file: Option<(FileAction, String)>,
     /// The application's lines behind a request or a file operation, innermost first.
     pub lines: Vec<SourceLine>,
-    /// The thread, and the time in ns at which it received the one request that it is serving.
+    /// The thread that has read the request which it serves, and the time of that read in ns.
     pub handler: Option<(u32, u64)>,
+    /// The work that a request or a file operation belongs to, if that was observed.
+    pub attribution: Option<Attribution>,
+    /// Its number in its machine's [`Tracker`], which provides those two fields in the end.
+    pub(crate) call: Option<usize>,
 }
 
 /// The kinds of file operation in an [`Activity`].
@@ -183,6 +188,12 @@ impl State {
         }
     }
 
+    /// Returns a machine's tracker, if the run observes calls.
+    pub(super) fn tracker(&mut self, machine: usize) -> Option<&mut Tracker> {
+        let recorder = self.recorder.as_mut().filter(|_| self.environment.reads_lines)?;
+        Some(&mut recorder.line_readers[machine].tracker)
+    }
+
     pub(super) fn record_reads(&mut self, node: usize) {
         let Some(recorder) = &mut self.recorder else { return };
         for runtime in recorder.line_readers[node].take_unsupported() {
@@ -231,8 +242,20 @@ impl Recorder {
 
     /// Returns the activity, with SQLite's statements and transactions in place of its files.
     pub(super) fn finish(self) -> Vec<Activity> {
-        let observers = self.line_readers.into_iter().map(|reader| reader.sqlite).collect();
-        sqlite::fold(self.list, observers, self.load_start)
+        let (observers, trackers): (_, Vec<Tracker>) =
+            self.line_readers.into_iter().map(|reader| (reader.sqlite, reader.tracker)).unzip();
+        let mut list = sqlite::fold(self.list, observers, self.load_start);
+
+        // Only now are the responses known that identify the owners of the calls.
+        for activity in &mut list {
+            let Some(call) = activity.call else { continue };
+            let attribution = trackers[activity.node].attribute(call);
+            if let Attribution::Whole(Owner::Request(request)) = &attribution {
+                activity.handler = Some((request.thread, request.received_ns));
+            }
+            activity.attribution = Some(attribution);
+        }
+        list
     }
 
     /// Gives the source to the activity that `add` records, if it records any.
@@ -241,7 +264,7 @@ impl Recorder {
         add(self);
         if let Some(added) = self.list.get_mut(index) {
             added.lines = source.lines;
-            added.handler = source.handler;
+            added.call = source.call;
         }
     }
 
@@ -264,6 +287,8 @@ impl Recorder {
             file: None,
             lines: Vec::new(),
             handler: None,
+            attribution: None,
+            call: None,
         });
     }
 

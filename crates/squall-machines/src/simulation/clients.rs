@@ -37,9 +37,14 @@ struct End {
 
 impl End {
     fn send(&self, segment: Segment) {
-        let frame = Frame::Segment { end: self.peer, segment };
-        let simulation = self.simulation.upgrade();
-        simulation.inspect(|it| it.change(|state| state.machines[self.machine].inbox.push(frame)));
+        let Some(simulation) = self.simulation.upgrade() else { return };
+        simulation.change(|state| {
+            let now = state.now;
+            if let (Segment::Data { .. }, Some(tracker)) = (&segment, state.tracker(self.machine)) {
+                tracker.note_client_data(self.peer, now);
+            }
+            state.machines[self.machine].inbox.push(Frame::Segment { end: self.peer, segment });
+        });
     }
 
     fn draw_split(&self, length: usize) -> Option<usize> {
@@ -158,11 +163,19 @@ impl Simulation {
         let ip = self.state().network.addresses.follow(ip);
         let own_port = FIRST_PORT + u16::try_from(end.own / 4 % PORTS).unwrap_or(0);
         let (src, dest) = (SocketAddrV4::new(ip, own_port), SocketAddrV4::new(ip, port));
+        let client = self.state().next_client.clone();
+        if let (Some(name), Some(tracker)) = (&client, self.state().tracker(machine)) {
+            tracker.add_client(end.peer, name.clone());
+        }
         self.state().observe_client(src);
         end.send(Segment::Connect { src, dest });
         match segments.recv().await {
             Some(Segment::Accept) => Ok(end.into_stream(segments)),
-            _ => Err(io::Error::other("connection refused")),
+            _ => {
+                // The same client tries the loopback address next.
+                self.state().next_client = client.filter(|_| !ip.is_loopback());
+                Err(io::Error::other("connection refused"))
+            }
         }
     }
 

@@ -129,7 +129,7 @@ struct State {
     /// Only a run that is saved or observed, or that has invariants or holds, has one.
     recorder: Option<Recorder>,
     interceptor: Option<Box<dyn Interceptor>>,
-    /// The name of the client that connects next, in a replay for the debugger.
+    /// The name of the client that connects next, in a replay for a story or the debugger.
     next_client: Option<String>,
     turns: u64,
     /// The time of the current turns, in ms.

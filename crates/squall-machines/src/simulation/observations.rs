@@ -11,7 +11,8 @@ impl Simulation {
     #[doc(hidden)]
     pub fn name_next_client(&self, name: &str) {
         let mut state = self.state.borrow_mut();
-        state.next_client = state.environment.observations.is_some().then(|| name.to_owned());
+        let is_used = state.environment.observations.is_some() || state.environment.reads_lines;
+        state.next_client = is_used.then(|| name.to_owned());
     }
 
     /// Names the peer at an address from [`Simulation::listen`].

@@ -27,6 +27,7 @@ use squall_kernel::{CallEffect, DiskEvent, EffectCounts, Segment};
 pub(crate) use self::files::SourceFiles;
 use self::process::Process;
 pub use self::unsupported::UnsupportedRuntime;
+use crate::attribution::{Executor, Tracker};
 use crate::simulation::{Activity, ActivityKind};
 
 /// The number of the application's frames that are kept. The inner ones are often wrappers.
@@ -56,6 +57,9 @@ trait Runtime {
     /// where it stops early, and the frames so far remain valid.
     fn walk(&mut self, process: &Process, effect: &CallEffect, stack: &mut Stack<'_>)
     -> Option<()>;
+
+    /// Returns the thread, task or callback that has made the call.
+    fn identify(&mut self, process: &Process, effect: &CallEffect) -> Option<Executor>;
 }
 
 /// A runtime that has been recognized in a process.
@@ -110,24 +114,47 @@ impl Program {
     }
 }
 
+/// The programs, by their real process and their executable.
+type Programs = BTreeMap<(u32, Vec<u8>), Option<Program>>;
+
+fn find_program<'a>(
+    programs: &'a mut Programs,
+    unsupported: &mut Vec<UnsupportedRuntime>,
+    effect: &CallEffect,
+) -> Option<&'a mut Program> {
+    if programs.len() > PROCESSES_MAX {
+        programs.clear();
+    }
+    let program = programs.entry((effect.real_process, effect.executable.clone()));
+    program.or_insert_with(|| Program::detect(effect.real_process, unsupported)).as_mut()
+}
+
+fn identify(program: Option<&mut Program>, effect: &CallEffect) -> Option<Executor> {
+    match program {
+        Some(Program { process, runtime }) => runtime.identify(process, effect),
+        None => Some(Executor::thread(effect)),
+    }
+}
+
 /// The code and the thread that have made a call.
 #[derive(Clone, Default)]
 pub(crate) struct CallSource {
     pub(crate) lines: Vec<SourceLine>,
-    pub(crate) handler: Option<(u32, u64)>,
+    /// Its number in the machine's [`Tracker`].
+    pub(crate) call: Option<usize>,
 }
 
 impl CallSource {
     fn into_activity(self, at_ms: u64, node: usize, kind: ActivityKind) -> Activity {
-        Activity { at_ms, node, kind, file: None, lines: self.lines, handler: self.handler }
+        let Self { lines, call } = self;
+        Activity { at_ms, node, kind, file: None, lines, handler: None, attribution: None, call }
     }
 }
 
 /// Reads the stacks of one machine during a turn, and then matches them with the turn's frames.
 pub(crate) struct LineReader {
     files: SourceFiles,
-    /// The programs, by their real process and their executable.
-    programs: BTreeMap<(u32, Vec<u8>), Option<Program>>,
+    programs: Programs,
     /// The counts before and after each call of this turn, with its lines.
     calls: Vec<(Range<EffectCounts>, CallSource)>,
     /// The position and the path of each read of a file in this turn. A read has no frame.
@@ -138,6 +165,7 @@ pub(crate) struct LineReader {
     /// The runtimes that cannot be read, and the number of them that have been reported.
     unsupported: Vec<UnsupportedRuntime>,
     reported_count: usize,
+    pub(crate) tracker: Tracker,
 }
 
 impl LineReader {
@@ -151,6 +179,7 @@ impl LineReader {
             sqlite: sqlite::Observer::default(),
             unsupported: Vec::new(),
             reported_count: 0,
+            tracker: Tracker::default(),
         }
     }
 
@@ -169,6 +198,11 @@ impl LineReader {
             self.sqlite = observer;
             return;
         }
+        if effect.accepted_end != 0 {
+            let executor =
+                identify(find_program(&mut self.programs, &mut self.unsupported, effect), effect);
+            return self.tracker.add_transfer(effect, executor);
+        }
 
         let Some(source) = self.find_source(effect) else { return };
         if effect.read_path.is_empty() {
@@ -179,23 +213,26 @@ impl LineReader {
     }
 
     fn find_source(&mut self, effect: &CallEffect) -> Option<CallSource> {
-        if self.programs.len() > PROCESSES_MAX {
-            self.programs.clear();
-        }
-        let program = self.programs.entry((effect.real_process, effect.executable.clone()));
-        let detect = || Program::detect(effect.real_process, &mut self.unsupported);
-        let program = program.or_insert_with(detect).as_mut()?;
+        let mut program = find_program(&mut self.programs, &mut self.unsupported, effect);
 
         // The kernel keeps the root as an empty path.
         let cwd = &Path::new("/").join(files::to_path(&effect.cwd));
         let mut stack = Stack { files: &mut self.files, cwd, lines: Vec::new() };
-        program.runtime.walk(&program.process, effect, &mut stack);
-        let innermost = stack.lines.first()?;
+        if let Some(Program { process, runtime }) = &mut program {
+            runtime.walk(process, effect, &mut stack);
+        }
 
-        // A goroutine may continue on any thread.
-        let has_handler = effect.received_ns != 0 && !innermost.file.ends_with(".go");
-        let handler = has_handler.then_some((effect.thread, effect.received_ns));
-        Some(CallSource { lines: stack.lines, handler })
+        // A file without a line of the application is a database's own.
+        let is_call = match effect.sqlite {
+            Some(_) => program.is_some(),
+            None => effect.before.request_bytes != effect.after.request_bytes,
+        };
+        if stack.lines.is_empty() && !is_call {
+            return None;
+        }
+        let executor = identify(program, effect);
+        let call = executor.and_then(|executor| self.tracker.add_call(effect, executor));
+        Some(CallSource { lines: stack.lines, call })
     }
 
     /// Notes that SQLite's events before the turn's next frame precede the activity `index`.

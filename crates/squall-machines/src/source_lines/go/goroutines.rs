@@ -38,6 +38,15 @@ impl Goroutines {
         let length = process.word(self.0 + 8).filter(|it| GOROUTINES.contains(it))?;
         (0..length).map(|index| process.word(start + 8 * index)).collect()
     }
+
+    /// Returns the goroutine whose stack contains a frame.
+    pub(super) fn owner_of(self, process: &Process, frame: u64) -> Option<u64> {
+        let stack_of =
+            |goroutine| Some(process.word(goroutine)?..process.word(goroutine + STACK_END)?);
+        let mut goroutines = self.list(process)?.into_iter();
+        goroutines
+            .find(|goroutine| stack_of(*goroutine).is_some_and(|stack| stack.contains(&frame)))
+    }
 }
 
 /// Returns the stack on which a running goroutine's thread calls C, which is that of `m.g0`.

@@ -14,6 +14,7 @@ use self::goroutines::{Goroutines, system_stack};
 use self::module::{Layout, Location, Module};
 use super::process::{Mapping, Process, mappings, take_unsigned};
 use super::{Detected, Runtime, SourceLine, Stack, UnsupportedRuntime};
+use crate::attribution::{Executor, Strand, StrandId};
 
 /// The header of `.go.buildinfo`; see `debug/buildinfo`.
 const BUILD_INFO_MAGIC: &[u8] = b"\xff Go buildinf:";
@@ -105,14 +106,7 @@ impl Runtime for Go {
         effect: &CallEffect,
         stack: &mut Stack<'_>,
     ) -> Option<()> {
-        let mut innermost = match self.module.text.contains(&effect.instruction) {
-            true => effect.frame,
-            false => self.find_caller_of_c(process, effect.stack)?,
-        };
-        if let Some(connection) = self.receiver_of(HTTP_SENDER, process, innermost, usize::MAX) {
-            innermost = self.find_http_caller(process, connection)?;
-        }
-
+        let innermost = self.innermost_frame(process, effect)?;
         let mut callee = String::new();
         for frame in process.frames(innermost) {
             for location in self.callers(process, frame)?.to_vec() {
@@ -125,9 +119,27 @@ impl Runtime for Go {
         }
         Some(())
     }
+
+    fn identify(&mut self, process: &Process, effect: &CallEffect) -> Option<Executor> {
+        let frame = self.innermost_frame(process, effect)?;
+        let goroutine = self.goroutines?.owner_of(process, frame)?;
+        Some(Executor::Strands(vec![Strand::new(StrandId::Fiber(goroutine))]))
+    }
 }
 
 impl Go {
+    /// Returns the innermost frame of the goroutine on whose behalf a call is made.
+    fn innermost_frame(&mut self, process: &Process, effect: &CallEffect) -> Option<u64> {
+        let frame = match self.module.text.contains(&effect.instruction) {
+            true => effect.frame,
+            false => self.find_caller_of_c(process, effect.stack)?,
+        };
+        match self.receiver_of(HTTP_SENDER, process, frame, usize::MAX) {
+            Some(connection) => self.find_http_caller(process, connection),
+            None => Some(frame),
+        }
+    }
+
     /// Returns the locations to which a frame returns, innermost first.
     fn callers(&mut self, process: &Process, frame: u64) -> Option<&[Location]> {
         // The address follows the call, and may already belong to the next line.

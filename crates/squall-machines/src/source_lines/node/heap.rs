@@ -1,5 +1,7 @@
 //! Reads V8's objects. Node.js exports the numbers of their types for debuggers.
 
+use std::ops::RangeInclusive;
+
 use super::super::process::{Mapping, Process};
 
 const VERSION: &str = "_ZN2v88internal7Version6";
@@ -7,7 +9,7 @@ const VERSION: &str = "_ZN2v88internal7Version6";
 const METADATA: &str = "_ZN4node11per_process8metadataE";
 const RELEASE_BYTES_MAX: u64 = 48;
 const BYTECODE_SIZES: &str = "_ZN2v88internal11interpreter9Bytecodes14kBytecodeSizesE";
-const TYPES: [(Type, &str); 9] = [
+const TYPES: [(Type, &str); 12] = [
     (Type::Function, "JSFunction__JS_FUNCTION_TYPE"),
     (Type::Shared, "SharedFunctionInfo__SHARED_FUNCTION_INFO_TYPE"),
     (Type::Script, "Script__SCRIPT_TYPE"),
@@ -17,13 +19,16 @@ const TYPES: [(Type, &str); 9] = [
     (Type::Code, "Code__CODE_TYPE"),
     (Type::Promise, "JSPromise__JS_PROMISE_TYPE"),
     (Type::AsyncCall, "JSAsyncFunctionObject__JS_ASYNC_FUNCTION_OBJECT_TYPE"),
+    (Type::Plain, "JSObject__JS_OBJECT_TYPE"),
+    (Type::Symbol, "Symbol__SYMBOL_TYPE"),
+    (Type::Cell, "ContextCell__CONTEXT_CELL_TYPE"),
 ];
 
 /// The offsets that all known versions share.
 pub(super) const ARRAY_LENGTH: u64 = 8;
 pub(super) const ARRAY_DATA: u64 = 16;
 const MAP_TYPE: u64 = 12;
-const STRING_LENGTH: u64 = 12;
+pub(super) const STRING_LENGTH: u64 = 12;
 const STRING_FIELDS: [u64; 2] = [16, 24];
 /// A string that consists of more parts, or is longer, is not read.
 const STRING_PARTS_MAX: usize = 256;
@@ -42,6 +47,11 @@ pub(super) enum Type {
     Promise,
     /// The state of one call of an `async` function.
     AsyncCall,
+    /// An object literal, or an instance of a class.
+    Plain,
+    Symbol,
+    /// The box around a variable in a scope.
+    Cell,
 }
 
 /// The offsets that depend on the version, each named after its object and its field.
@@ -95,7 +105,10 @@ pub(super) struct Layout {
     pub(super) offsets: Offsets,
     /// The size of each bytecode at each of the three scales. Some builds lack the symbol.
     pub(super) bytecode_sizes: Option<Vec<u8>>,
+    /// The offset of the first entry in a map's array of descriptors.
+    pub(super) first_descriptor: u64,
     types: Vec<(Type, u32)>,
+    scope_types: RangeInclusive<u32>,
 }
 
 /// The result of examining a file of Node.js.
@@ -134,7 +147,11 @@ impl Build {
         Some(Self::Known(Layout {
             offsets,
             bytecode_sizes: sizes.and_then(|it| process.bytes(it.start, it.end - it.start)),
+            first_descriptor: number("v8dbg_class_", "DescriptorArray__header_size__uintptr_t")?
+                .into(),
             types: types.collect(),
+            scope_types: number("v8dbg_", "FirstContextType")?
+                ..=number("v8dbg_", "LastContextType")?,
         }))
     }
 }
@@ -160,6 +177,12 @@ impl Heap<'_> {
     pub(super) fn object(&self, field: u64, expected: Type) -> Option<u64> {
         let object = self.any_object(field)?;
         self.layout.types.contains(&(expected, self.type_of(object)?.into())).then_some(object)
+    }
+
+    /// Reads a context, which holds the captured variables of one scope.
+    pub(super) fn scope(&self, field: u64) -> Option<u64> {
+        let object = self.any_object(field)?;
+        self.layout.scope_types.contains(&self.type_of(object)?.into()).then_some(object)
     }
 
     /// Reads a small integer, which occupies the upper half of its field.

@@ -3,9 +3,12 @@
 //! Interpreted and baseline frames have a position. An optimized frame of the application ends the
 //! walk.
 
+mod continuations;
 mod heap;
 mod positions;
 mod promises;
+mod properties;
+mod responses;
 
 use std::collections::BTreeMap;
 
@@ -15,6 +18,7 @@ use squall_runtimes::versions;
 use self::heap::{Build, Heap, Layout, Type};
 use super::process::{Process, mappings};
 use super::{Detected, FRAMES_MAX, Runtime, SourceLine, Stack, UnsupportedRuntime};
+use crate::attribution::Executor;
 use crate::command::Modules;
 
 /// The distances of a frame's slots below its pointer, and of the return address above it.
@@ -37,6 +41,15 @@ struct Node {
     layout: Layout,
     modules: Modules,
     lines: Lines,
+}
+
+/// A call of a JavaScript function on the stack.
+#[derive(Clone, Copy)]
+struct Frame {
+    pointer: u64,
+    /// The pointer of the frame that it has called.
+    callee: u64,
+    function: u64,
 }
 
 /// The lines that have been found, by their script and position.
@@ -76,9 +89,42 @@ impl Runtime for Node {
         }
         Some(())
     }
+
+    fn identify(&mut self, process: &Process, effect: &CallEffect) -> Option<Executor> {
+        // A call leads to its response, so the reads and writes of requests need no executor.
+        if effect.accepted_end != 0 {
+            return None;
+        }
+        let frames = self.script_frames(process, effect, &code_mappings(process)?)?;
+        continuations::identify(&Heap { process, layout: &self.layout }, &frames)
+    }
 }
 
 impl Node {
+    /// Returns the JavaScript frames on the thread's stack, innermost first.
+    fn script_frames(
+        &mut self,
+        process: &Process,
+        effect: &CallEffect,
+        maps: &str,
+    ) -> Option<Vec<Frame>> {
+        let innermost = self.modules.skip_native_frames(maps, &copy_stack(process, effect)?);
+        let heap = Heap { process, layout: &self.layout };
+
+        let mut frames = Vec::new();
+        for callee in process.frames(innermost) {
+            let caller = process.word(callee).filter(|frame| *frame > callee.max(FRAME_OFFSET));
+            let Some(pointer) = caller else { break };
+            if process.word(pointer - FRAME_CONTEXT) == Some(ENTRY_MARKER) {
+                break;
+            }
+            let context = heap.any_object(pointer - FRAME_CONTEXT);
+            let function = context.and(heap.object(pointer - FRAME_FUNCTION, Type::Function));
+            frames.extend(function.map(|function| Frame { pointer, callee, function }));
+        }
+        Some(frames)
+    }
+
     /// Adds the lines on the thread's stack. Returns the promise for which they run.
     fn walk_frames(
         &mut self,
@@ -86,20 +132,11 @@ impl Node {
         effect: &CallEffect,
         stack: &mut Stack<'_>,
     ) -> Option<u64> {
-        // Only code matters, and the heap has hundreds of mappings.
-        let maps = process.maps()?;
-        let maps: String = maps.split_inclusive('\n').filter(|it| it.contains("xp ")).collect();
-        let innermost = self.modules.skip_native_frames(&maps, &copy_stack(process, effect)?);
+        let maps = code_mappings(process)?;
+        let frames = self.script_frames(process, effect, &maps)?;
 
         let heap = Heap { process, layout: &self.layout };
-        for callee in process.frames(innermost) {
-            let frame = process.word(callee).filter(|it| *it > callee.max(FRAME_OFFSET))?;
-            if process.word(frame - FRAME_CONTEXT) == Some(ENTRY_MARKER) {
-                break;
-            }
-            let context = heap.any_object(frame - FRAME_CONTEXT);
-            let function = context.and(heap.object(frame - FRAME_FUNCTION, Type::Function));
-            let Some(function) = function else { continue };
+        for Frame { pointer: frame, callee, function } in frames {
             if let Some(call) = heap.resumed_by(function) {
                 return Some(call.promise);
             }
@@ -123,6 +160,11 @@ impl Node {
         }
         None
     }
+}
+
+/// Returns the executable mappings. The heap has hundreds of others.
+fn code_mappings(process: &Process) -> Option<String> {
+    Some(process.maps()?.split_inclusive('\n').filter(|line| line.contains("xp ")).collect())
 }
 
 fn copy_stack(process: &Process, effect: &CallEffect) -> Option<RawStack> {

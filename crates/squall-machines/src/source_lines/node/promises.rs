@@ -9,29 +9,53 @@ const PROMISE_REACTIONS: u64 = 24;
 const PROMISE_FLAGS: u64 = 32;
 const STATUS_MASK: u64 = 3;
 /// The offsets in a `PromiseReaction`, from its link to the next one.
+const REACTION_REJECT_HANDLER: u64 = 8;
 const REACTION_HANDLER: u64 = 16;
 const REACTION_PROMISE: u64 = 24;
 /// The offsets in a `JSAsyncFunctionObject`.
 const CALL_FUNCTION: u64 = 24;
+const CALL_SCOPE: u64 = 32;
 const CALL_OFFSET: u64 = 48;
+const CALL_REGISTERS: u64 = 72;
 const CALL_PROMISE: u64 = 80;
 /// Further variables of a closure are not searched.
-const CAPTURED_MAX: u64 = 16;
+const CAPTURED_MAX: usize = 16;
+/// The offset of the promise in a capability, which also holds its two resolvers.
+const CAPABILITY_PROMISE: u64 = 8;
+/// The context of a built-in closure, such as one of `Promise.all`, has at most this many slots.
+const BUILT_IN_SLOTS_MAX: u64 = 8;
 
 /// A call that is suspended at an `await`.
 pub(super) struct Waiter {
+    pub(super) call: u64,
     pub(super) function: u64,
     /// The field with the offset of that `await`.
     pub(super) saved_offset: u64,
     /// The promise of its own result.
     pub(super) promise: u64,
+    /// The fields with its innermost scope, and with the array of its parameters and registers.
+    pub(super) scope: u64,
+    pub(super) registers: u64,
+}
+
+/// The callbacks that one `then` or `await` has added to a promise.
+pub(super) struct Reaction {
+    pub(super) handlers: Vec<u64>,
+    /// The promise that `then` has returned.
+    pub(super) derived: Option<u64>,
 }
 
 impl Heap<'_> {
     /// Returns the call that a built-in closure resumes after an `await`.
     pub(super) fn resumed_by(&self, closure: u64) -> Option<Waiter> {
-        let call = self.target_of(closure, Type::AsyncCall)?;
+        self.describe_call(self.target_of(closure, Type::AsyncCall)?)
+    }
+
+    pub(super) fn describe_call(&self, call: u64) -> Option<Waiter> {
         Some(Waiter {
+            call,
+            scope: call + CALL_SCOPE,
+            registers: call + CALL_REGISTERS,
             function: self.object(call + CALL_FUNCTION, Type::Function)?,
             saved_offset: call + CALL_OFFSET,
             promise: self.object(call + CALL_PROMISE, Type::Promise)?,
@@ -58,6 +82,42 @@ impl Heap<'_> {
         None
     }
 
+    /// Returns the reactions of a pending promise.
+    pub(super) fn reactions(&self, promise: u64) -> impl Iterator<Item = Reaction> {
+        let is_pending =
+            self.integer(promise + PROMISE_FLAGS).is_some_and(|flags| flags & STATUS_MASK == 0);
+        let link = |field| Some(self.any_object(field)? + self.layout.offsets.reaction_next);
+        let first = link(promise + PROMISE_REACTIONS).filter(|_| is_pending);
+
+        std::iter::successors(first, move |next| link(*next)).take(FRAMES_MAX).map(|next| {
+            let handlers = [REACTION_HANDLER, REACTION_REJECT_HANDLER].into_iter();
+            Reaction {
+                handlers: handlers
+                    .filter_map(|offset| self.object(next + offset, Type::Function))
+                    .collect(),
+                derived: self.object(next + REACTION_PROMISE, Type::Promise),
+            }
+        })
+    }
+
+    /// Returns the promise that a built-in closure settles, alone or with others.
+    pub(super) fn settled_by(&self, closure: u64) -> Option<u64> {
+        if self.script(closure).is_some() {
+            return None;
+        }
+        let context = self.any_object(closure + self.layout.offsets.function_context)?;
+
+        // The context of an ordinary built-in function is the global one, which is far larger.
+        let length =
+            self.integer(context + ARRAY_LENGTH).filter(|slots| *slots <= BUILT_IN_SLOTS_MAX)?;
+        let mut fields = (context + CONTEXT_TARGET..context + ARRAY_DATA + 8 * length).step_by(8);
+        fields.find_map(|field| {
+            let in_capability =
+                || self.object(self.any_object(field)? + CAPABILITY_PROMISE, Type::Promise);
+            self.object(field, Type::Promise).or_else(in_capability)
+        })
+    }
+
     /// Returns the only promise that is settled by a callback which `function` has captured.
     pub(super) fn promise_of_callback(&self, function: u64) -> Option<u64> {
         let resolvers = self.captured(function).flat_map(|callback| self.captured(callback));
@@ -68,11 +128,10 @@ impl Heap<'_> {
     }
 
     /// Returns the functions in the scope around a function.
-    fn captured(&self, function: u64) -> impl Iterator<Item = u64> {
-        let context = self.any_object(function + self.layout.offsets.function_context);
-        let length = context.and_then(|it| self.integer(it + ARRAY_LENGTH)).unwrap_or(0);
-        (0..length.min(CAPTURED_MAX))
-            .filter_map(move |slot| self.object(context? + ARRAY_DATA + 8 * slot, Type::Function))
+    pub(super) fn captured(&self, function: u64) -> impl Iterator<Item = u64> {
+        let scope = self.any_object(function + self.layout.offsets.function_context);
+        let variables = scope.into_iter().flat_map(|scope| self.variables(scope));
+        variables.take(CAPTURED_MAX).filter_map(|field| self.object(field, Type::Function))
     }
 
     fn target_of(&self, closure: u64, expected: Type) -> Option<u64> {

@@ -14,8 +14,22 @@ pub(super) struct Layout {
     pub(super) code: Code,
     /// The start of the characters in an ASCII string, and in any other.
     pub(super) characters: [u64; 2],
-    /// Only the versions that need `tasks.rs` have this.
-    pub(super) coroutines: Option<Coroutines>,
+    pub(super) coroutines: Coroutines,
+    /// The offsets of a function's closure and of a tuple's items.
+    pub(super) closure: u64,
+    pub(super) tuple_items: u64,
+    pub(super) attributes: Attributes,
+}
+
+/// The place of the values of an instance's attributes.
+#[derive(Clone, Copy)]
+pub(super) enum Attributes {
+    /// They are in its dictionary.
+    Dictionary,
+    /// A pointer at this distance before the instance leads to them. Its lowest bit may be a tag.
+    Separate(u64),
+    /// They follow its header.
+    Inline,
 }
 
 /// The offsets of a coroutine's frame, and of the stack of values in that frame.
@@ -27,6 +41,8 @@ pub(super) enum Coroutines {
     Depth { frame: u64, start: u64, depth: u64 },
     /// The coroutine contains the frame, which contains the stack.
     Inline { frame: u64, start: u64, depth: u64 },
+    /// The coroutine contains the frame, which has a pointer to the stack's end.
+    InlinePointer { frame: u64, end: u64 },
 }
 
 /// The path from `_PyRuntime` to each thread's innermost frame.
@@ -45,10 +61,13 @@ pub(super) struct Frame {
     pub(super) caller: u64,
     pub(super) code: u64,
     pub(super) instruction: u64,
+    pub(super) locals: u64,
 }
 
 #[derive(Clone, Copy)]
 pub(super) struct Code {
+    pub(super) flags: u64,
+    pub(super) local_count: u64,
     pub(super) first_line: u64,
     pub(super) file: u64,
     pub(super) name: u64,
@@ -69,30 +88,53 @@ pub(super) enum Format {
 
 const V8: Layout = Layout {
     threads: Threads { interpreter: 32, first: 8, id: 176, frame: 24, c_frame: None },
-    frame: Frame { caller: 24, code: 32, instruction: 104 },
-    code: Code { first_line: 40, file: 104, name: 112, table: 120, format: Format::Increments },
+    frame: Frame { caller: 24, code: 32, instruction: 104, locals: 360 },
+    code: Code {
+        flags: 36,
+        local_count: 28,
+        first_line: 40,
+        file: 104,
+        name: 112,
+        table: 120,
+        format: Format::Increments,
+    },
     characters: [48, 72],
-    coroutines: Some(Coroutines::Pointer { frame: 16, end: 72 }),
+    coroutines: Coroutines::Pointer { frame: 16, end: 72 },
+    closure: 48,
+    tuple_items: 24,
+    attributes: Attributes::Dictionary,
 };
 const V10: Layout = Layout {
-    frame: Frame { instruction: 96, ..V8.frame },
+    frame: Frame { instruction: 96, locals: 352, ..V8.frame },
     code: Code { format: Format::Ranges, ..V8.code },
-    coroutines: Some(Coroutines::Depth { frame: 16, start: 64, depth: 80 }),
+    coroutines: Coroutines::Depth { frame: 16, start: 64, depth: 80 },
+    closure: 72,
     ..V8
 };
 const V11: Layout = Layout {
     threads: Threads { interpreter: 40, first: 16, id: 152, frame: 56, c_frame: Some(8) },
-    frame: Frame { caller: 48, code: 32, instruction: 56 },
-    code: Code { first_line: 72, file: 112, name: 120, table: 136, format: Format::Locations(184) },
-    coroutines: Some(Coroutines::Inline { frame: 80, start: 72, depth: 64 }),
-    ..V8
+    frame: Frame { caller: 48, code: 32, instruction: 56, locals: 72 },
+    code: Code {
+        flags: 48,
+        local_count: 80,
+        first_line: 72,
+        file: 112,
+        name: 120,
+        table: 136,
+        format: Format::Locations(184),
+    },
+    coroutines: Coroutines::Inline { frame: 80, start: 72, depth: 64 },
+    attributes: Attributes::Separate(32),
+    ..V10
 };
 const V12: Layout = Layout {
     threads: Threads { interpreter: 40, first: 72, id: 136, frame: 56, c_frame: Some(0) },
-    frame: Frame { caller: 8, code: 0, instruction: 56 },
+    frame: Frame { caller: 8, code: 0, ..V11.frame },
     code: Code { first_line: 68, format: Format::Locations(192), ..V11.code },
     characters: [40, 56],
-    coroutines: None,
+    coroutines: Coroutines::Inline { frame: 72, start: 72, depth: 64 },
+    attributes: Attributes::Separate(24),
+    ..V11
 };
 
 /// From here on, `threads` holds the positions of its offsets in `_Py_DebugOffsets`, because the
@@ -100,12 +142,16 @@ const V12: Layout = Layout {
 const V13: Layout = Layout {
     threads: Threads { interpreter: 40, first: 72, id: 192, frame: 184, c_frame: None },
     code: Code { format: Format::Locations(200), ..V12.code },
+    attributes: Attributes::Inline,
     ..V12
 };
 const V14: Layout = Layout {
     threads: Threads { id: 216, frame: 208, ..V13.threads },
     code: Code { format: Format::Locations(208), ..V12.code },
-    ..V12
+    frame: Frame { locals: 80, ..V12.frame },
+    coroutines: Coroutines::InlinePointer { frame: 72, end: 64 },
+    tuple_items: 32,
+    ..V13
 };
 const V15: Layout = Layout { threads: Threads { id: 240, ..V14.threads }, ..V14 };
 

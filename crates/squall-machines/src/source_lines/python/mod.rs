@@ -1,6 +1,8 @@
 //! Reads CPython's list of frames. A running coroutine or greenlet is on its thread's list.
 
 mod layouts;
+mod objects;
+mod strands;
 mod tables;
 mod tasks;
 
@@ -12,17 +14,15 @@ use squall_kernel::CallEffect;
 use squall_runtimes::versions;
 
 use self::layouts::{FIRST_WITH_DEBUG_OFFSETS, Format, Layout, is_free_threaded};
-use self::tasks::Tasks;
+use self::objects::Objects;
 use super::files::read_text;
 use super::process::{Process, mappings};
 use super::{Detected, FRAMES_MAX, Runtime, Stack, UnsupportedRuntime};
+use crate::attribution::Executor;
 
 /// The offsets that all known versions share.
-const OBJECT_TYPE: u64 = 8;
 const OBJECT_LENGTH: u64 = 16;
-const TYPE_NAME: u64 = 24;
 const BYTES_DATA: u64 = 32;
-const STRING_STATE: u64 = 32;
 const NEXT_THREAD: u64 = 8;
 /// The bits of a reference that may hold flags.
 const REFERENCE_TAG: u64 = 3;
@@ -30,9 +30,8 @@ const FINAL_RELEASE: u8 = 0xf0;
 
 /// A `pthread_t` equals the thread pointer on x86-64, and is less than this far below it on ARM64.
 const THREAD_BYTES_MAX: u64 = 4_096;
-/// Further threads, and frames with longer names, get no lines.
+/// Further threads get no lines.
 const THREADS_MAX: usize = 8_192;
-const NAME_CHARS_MAX: u64 = 4_096;
 
 const LIBRARY_DIRS: [&str; 3] = ["/lib/python3", "/lib64/python3", "/site-packages/"];
 /// These run work that their callers have not asked for, such as sending another task's buffer.
@@ -47,6 +46,8 @@ struct Python {
     layout: Layout,
     /// Whether each file belongs to the application.
     own_files: BTreeMap<String, bool>,
+    /// The ID of each thread that has made a call, by the address of its state.
+    thread_ids: BTreeMap<u64, u32>,
 }
 
 pub(super) fn detect(process: &Process, maps: &str) -> Option<Detected> {
@@ -78,7 +79,12 @@ pub(super) fn detect(process: &Process, maps: &str) -> Option<Detected> {
             }
             layout = layout.with_debug_offsets(process, runtime)?;
         }
-        Some(Detected::Readable(Box::new(Python { runtime, layout, own_files: BTreeMap::new() })))
+        Some(Detected::Readable(Box::new(Python {
+            runtime,
+            layout,
+            own_files: BTreeMap::new(),
+            thread_ids: BTreeMap::new(),
+        })))
     })
 }
 
@@ -97,22 +103,29 @@ impl Runtime for Python {
         effect: &CallEffect,
         stack: &mut Stack<'_>,
     ) -> Option<()> {
-        let layout = self.layout;
-        let innermost = self.innermost_frame(process, effect.thread_pointer);
-        let frames = successors(innermost, |frame| process.word(frame + layout.frame.caller));
-        let frames: Vec<_> = frames.take(FRAMES_MAX).collect();
+        let frames = self.frames(process, self.find_thread(process, effect.thread_pointer)?);
         self.add_lines(process, &frames, stack)?;
         if !stack.lines.is_empty() {
             return Some(());
         }
 
-        let tasks = Tasks { process, layout: layout.coroutines? };
-        let mut task = tasks.find_running(effect.stack, &frames)?;
+        // A task that runs only a library's code has the lines of the task that waits for it.
+        let objects = Objects { process, layout: self.layout };
+        let mut task = objects.running_task(effect.stack, &frames)?;
         for _ in 0..FRAMES_MAX {
-            task = tasks.waiter_of(task)?;
-            self.add_lines(process, &tasks.frames(task), stack)?;
+            task = objects.waiter_of(task)?.task;
+            self.add_lines(process, &objects.suspended_frames(task), stack)?;
         }
         Some(())
+    }
+
+    fn identify(&mut self, process: &Process, effect: &CallEffect) -> Option<Executor> {
+        // A server that embeds Python reads and answers requests without any frame.
+        let Some(thread) = self.find_thread(process, effect.thread_pointer) else {
+            return Some(Executor::thread(effect));
+        };
+        self.thread_ids.insert(thread, effect.thread);
+        self.strands(process, thread, effect).map(Executor::Strands)
     }
 }
 
@@ -124,15 +137,16 @@ impl Python {
         stack: &mut Stack<'_>,
     ) -> Option<()> {
         let layout = self.layout;
+        let objects = Objects { process, layout };
         for &frame in frames {
             // A call from C leaves a frame without code.
             let code = process.word(frame + layout.frame.code)? & !REFERENCE_TAG;
-            if !has_type(process, code, "code") {
+            if !objects.has_type(code, "code") {
                 continue;
             }
 
-            let file = self.read_string(process, code + layout.code.file)?;
-            let function = self.read_string(process, code + layout.code.name)?;
+            let file = objects.string(code + layout.code.file)?;
+            let function = objects.string(code + layout.code.name)?;
             let is_own = self.own_files.entry(file.clone());
             if *is_own.or_insert_with(|| is_own_file(&file, stack)) {
                 let line = stack.files.line(stack.cwd, &file, self.line(process, frame, code)?);
@@ -153,19 +167,33 @@ impl Python {
         Some(())
     }
 
-    fn innermost_frame(&self, process: &Process, thread_pointer: u64) -> Option<u64> {
+    /// Returns the address of each thread's state.
+    fn threads(&self, process: &Process) -> impl Iterator<Item = u64> {
         let layout = self.layout.threads;
-        let first = process.word(process.word(self.runtime + layout.interpreter)? + layout.first);
-        let threads = successors(first, |thread| process.word(thread + NEXT_THREAD));
+        let interpreter = process.word(self.runtime + layout.interpreter);
+        let first = interpreter.and_then(|interpreter| process.word(interpreter + layout.first));
+        successors(first, move |thread| process.word(thread + NEXT_THREAD)).take(THREADS_MAX)
+    }
 
+    fn find_thread(&self, process: &Process, thread_pointer: u64) -> Option<u64> {
         // A thread that has not started yet may have its creator's ID, but it has no frame.
-        threads.take(THREADS_MAX).find_map(|thread| {
-            if thread_pointer.checked_sub(process.word(thread + layout.id)?)? >= THREAD_BYTES_MAX {
-                return None;
-            }
-            let frame = process.word(thread + layout.frame)?;
-            layout.c_frame.map_or(Some(frame), |offset| process.word(frame + offset))
+        self.threads(process).find(|thread| {
+            let id = process.word(thread + self.layout.threads.id);
+            let distance = id.and_then(|id| thread_pointer.checked_sub(id));
+            distance.is_some_and(|bytes| bytes < THREAD_BYTES_MAX)
+                && self.innermost_frame(process, *thread).is_some()
         })
+    }
+
+    fn innermost_frame(&self, process: &Process, thread: u64) -> Option<u64> {
+        let frame = process.word(thread + self.layout.threads.frame)?;
+        self.layout.threads.c_frame.map_or(Some(frame), |offset| process.word(frame + offset))
+    }
+
+    /// Returns a thread's frames, innermost first.
+    fn frames(&self, process: &Process, thread: u64) -> Vec<u64> {
+        let caller = |frame: &u64| process.word(frame + self.layout.frame.caller);
+        successors(self.innermost_frame(process, thread), caller).take(FRAMES_MAX).collect()
     }
 
     fn line(&self, process: &Process, frame: u64, code: u64) -> Option<u32> {
@@ -186,34 +214,6 @@ impl Python {
         };
         u32::try_from(i64::from(process.u32(code + layout.first_line)?) + distance).ok()
     }
-
-    /// Reads the `str` to which a field refers; see PEP 393.
-    fn read_string(&self, process: &Process, field: u64) -> Option<String> {
-        const IS_COMPACT: u8 = 1 << 5;
-        const IS_ASCII: u8 = 1 << 6;
-
-        let string = process.word(field)?;
-        let length = u64::from(process.u32(string + OBJECT_LENGTH)?);
-        let [state] = process.array(string + STRING_STATE)?;
-        let width = state >> 2 & 7;
-        if length > NAME_CHARS_MAX || state & IS_COMPACT == 0 || ![1, 2, 4].contains(&width) {
-            return None;
-        }
-
-        let [ascii, other] = self.layout.characters;
-        if state & IS_ASCII != 0 {
-            return String::from_utf8(process.bytes(string + ascii, length)?).ok();
-        }
-        let bytes = process.bytes(string + other, length * u64::from(width))?;
-        let to_number = |it: &[u8]| it.iter().rfold(0, |high, low| high << 8 | u32::from(*low));
-        bytes.chunks(width.into()).map(to_number).map(char::from_u32).collect()
-    }
-}
-
-fn has_type(process: &Process, object: u64, expected: &str) -> bool {
-    let name = process.word(object + OBJECT_TYPE).and_then(|it| process.word(it + TYPE_NAME));
-    let name = name.and_then(|it| process.bytes(it, expected.len() as u64 + 1));
-    name.is_some_and(|it| it.strip_suffix(b"\0") == Some(expected.as_bytes()))
 }
 
 fn is_own_file(file: &str, stack: &Stack<'_>) -> bool {

@@ -1,0 +1,221 @@
+//! Finds the request for which Node.js makes a call.
+//!
+//! The search goes outwards from the call: through the frames on the stack, and then through the
+//! callbacks and `async` calls that wait for their result. The first of them that has a request or
+//! a response among its variables decides. Where the search branches, all branches must agree.
+//!
+//! A client that queues its commands may send one within another request's code. The search then
+//! starts at the queued command's callback instead.
+
+use std::collections::BTreeMap;
+
+use super::heap::{Heap, Type};
+use super::promises::Waiter;
+use super::{FRAME_CONTEXT, FRAME_OFFSET, Frame, POOL_FILE, file_of, is_own_file};
+use crate::attribution::{Continuation, Executor};
+
+/// The distance of a frame's number of arguments below its pointer, and of its receiver above it.
+const FRAME_ARGUMENT_COUNT: u64 = 24;
+const FRAME_RECEIVER: u64 = 16;
+/// node-postgres sends each query in a method of that query.
+const QUERY_FILE: &str = "/pg/lib/query.js";
+/// From version 5, node-redis sends all commands of one turn of the event loop together.
+const REDIS_FILE: &str = "/@redis/client/dist/lib/client/index.js";
+
+/// Further arguments and registers of a frame are not searched.
+const ARGUMENTS_MAX: u64 = 8;
+const REGISTERS_MAX: usize = 256;
+/// A search that visits more promises has no result, and neither has a longer queue of commands.
+const PROMISES_MAX: usize = 128;
+const COMMANDS_MAX: usize = 256;
+
+/// The results of a search's branches.
+type Found = Vec<Continuation>;
+
+struct Search<'a> {
+    heap: &'a Heap<'a>,
+    /// The connection behind each object that has been examined.
+    connections: BTreeMap<u64, Option<u32>>,
+    /// The results for each promise that has been visited.
+    promises: BTreeMap<u64, Found>,
+}
+
+/// `frames` has the innermost frame first.
+pub(super) fn identify(heap: &Heap<'_>, frames: &[Frame]) -> Option<Executor> {
+    let mut search = Search { heap, connections: BTreeMap::new(), promises: BTreeMap::new() };
+    let files: Vec<String> =
+        frames.iter().map(|frame| file_of(heap, frame.function).unwrap_or_default()).collect();
+
+    if let Some((client, _)) =
+        frames.iter().zip(&files).find(|(_, file)| file.ends_with(REDIS_FILE))
+    {
+        return search.redis_commands(client).map(Executor::Batch);
+    }
+    let found = search.stack(frames, &files);
+    search.conclude(&found).map(Executor::Callback)
+}
+
+impl Search<'_> {
+    /// Returns the result on which all branches agree, and prepares for the next search.
+    fn conclude(&mut self, found: &[Continuation]) -> Option<Continuation> {
+        let is_complete = std::mem::take(&mut self.promises).len() <= PROMISES_MAX;
+        let first = *found.first()?;
+        (is_complete && found.iter().all(|other| *other == first)).then_some(first)
+    }
+
+    fn stack(&mut self, frames: &[Frame], files: &[String]) -> Found {
+        let heap = self.heap;
+        // The waiters of the promises that the application's closures on the stack can settle. Such
+        // a closure may be another request's job, which the frames further out have only started.
+        let mut rivals = Found::new();
+        let mut outermost_call = None;
+
+        for (frame, file) in frames.iter().zip(files) {
+            let found = if let Some(call) = heap.resumed_by(frame.function) {
+                self.async_call(&call)
+            } else if file.ends_with(POOL_FILE) {
+                return self.pooled_query(frame.function);
+            } else if file.ends_with(QUERY_FILE) {
+                let query = heap.object(frame.pointer + FRAME_RECEIVER, Type::Plain);
+                let field = query.and_then(|query| heap.property(query, "callback"));
+                let callback = field.and_then(|field| heap.object(field, Type::Function));
+                callback.map(|callback| self.callback(callback)).unwrap_or_default()
+            } else if file.starts_with('/') {
+                self.frame_variables(frame)
+            } else {
+                Found::new()
+            };
+            if !found.is_empty() {
+                return [found, rivals].concat();
+            }
+
+            if is_own_file(file) {
+                rivals.extend(self.captured_resolvers(frame.function));
+                outermost_call = self.call_in(frame).or(outermost_call);
+            }
+        }
+
+        // An `async` function that a timer has called has not reached its first `await`.
+        [rivals, Vec::from_iter(outermost_call.map(Continuation::Detached))].concat()
+    }
+
+    fn frame_variables(&mut self, frame: &Frame) -> Found {
+        let count = self.heap.process.u32(frame.pointer - FRAME_ARGUMENT_COUNT).unwrap_or(0);
+        let arguments = 0..u64::from(count).min(ARGUMENTS_MAX);
+        let found =
+            self.responses(arguments.map(|index| frame.pointer + FRAME_RECEIVER + 8 * index));
+        if found.is_empty() { self.scopes(frame.pointer - FRAME_CONTEXT) } else { found }
+    }
+
+    /// Returns the state of a running `async` function, which one of its registers holds.
+    fn call_in(&self, frame: &Frame) -> Option<u64> {
+        let registers = (frame.callee..frame.pointer - FRAME_OFFSET).rev().filter(|at| at % 8 == 0);
+        let calls = registers
+            .take(REGISTERS_MAX)
+            .filter_map(|field| self.heap.object(field, Type::AsyncCall));
+        let mut calls = calls.filter_map(|call| self.heap.describe_call(call));
+        calls.find(|call| call.function == frame.function).map(|call| call.call)
+    }
+
+    /// Searches from the closure in which node-postgres's pool sends a query.
+    fn pooled_query(&mut self, closure: u64) -> Found {
+        let heap = self.heap;
+        heap.captured(closure).flat_map(|callback| self.callback(callback)).collect()
+    }
+
+    /// Returns the owners of the commands that a node-redis client has sent and not seen answered.
+    fn redis_commands(&mut self, client: &Frame) -> Option<Vec<Option<Continuation>>> {
+        let heap = self.heap;
+        let client = heap.object(client.pointer + FRAME_RECEIVER, Type::Plain)?;
+        let list = heap.member(heap.member(client, "#queue")?, "#waitingForReply")?;
+        let nodes =
+            std::iter::successors(heap.member(list, "#head"), |node| heap.member(*node, "next"));
+
+        let mut owners = Vec::new();
+        for node in nodes.take(COMMANDS_MAX + 1) {
+            let field =
+                heap.member(node, "value").and_then(|value| heap.property(value, "resolve"));
+            let resolver = field.and_then(|field| heap.object(field, Type::Function));
+            let found = resolver.map(|resolver| self.callback(resolver)).unwrap_or_default();
+            owners.push(self.conclude(&found));
+        }
+        (owners.len() <= COMMANDS_MAX).then_some(owners)
+    }
+
+    fn callback(&mut self, function: u64) -> Found {
+        let heap = self.heap;
+        if let Some(call) = heap.resumed_by(function) {
+            return self.async_call(&call);
+        } else if let Some(promise) = heap.settled_by(function) {
+            return self.promise(promise);
+        }
+
+        let found = self.scopes(function + heap.layout.offsets.function_context);
+        if found.is_empty() { self.captured_resolvers(function) } else { found }
+    }
+
+    fn captured_resolvers(&mut self, function: u64) -> Found {
+        // A module's variables belong to no single call.
+        let heap = self.heap;
+        if heap.local_scopes(function + heap.layout.offsets.function_context).is_empty() {
+            return Found::new();
+        }
+        let promises = heap.captured(function).filter_map(|resolver| heap.settled_by(resolver));
+        promises.flat_map(|promise| self.promise(promise)).collect()
+    }
+
+    fn async_call(&mut self, call: &Waiter) -> Found {
+        let heap = self.heap;
+        let registers = heap.any_object(call.registers).into_iter();
+        let mut found = self.responses(registers.flat_map(|array| heap.elements(array)));
+        if found.is_empty() {
+            found = self.scopes(call.scope);
+        }
+        if found.is_empty() {
+            found = self.promise(call.promise);
+        }
+        if found.is_empty() { vec![Continuation::Detached(call.call)] } else { found }
+    }
+
+    fn promise(&mut self, promise: u64) -> Found {
+        if self.promises.len() > PROMISES_MAX {
+            return Found::new();
+        } else if let Some(found) = self.promises.get(&promise) {
+            return found.clone();
+        }
+        self.promises.insert(promise, Found::new());
+
+        let heap = self.heap;
+        let mut all = Found::new();
+        for reaction in heap.reactions(promise) {
+            let mut found: Found =
+                reaction.handlers.iter().flat_map(|handler| self.callback(*handler)).collect();
+            if found.is_empty()
+                && let Some(derived) = reaction.derived
+            {
+                found = self.promise(derived);
+            }
+            all.extend(found);
+        }
+        all.dedup();
+        self.promises.insert(promise, all.clone());
+        all
+    }
+
+    /// Returns the responses in the innermost scope that has any.
+    fn scopes(&mut self, field: u64) -> Found {
+        let heap = self.heap;
+        let scopes = heap.local_scopes(field).into_iter();
+        let mut found = scopes.map(|scope| self.responses(heap.variables(scope)));
+        found.find(|found| !found.is_empty()).unwrap_or_default()
+    }
+
+    fn responses(&mut self, fields: impl Iterator<Item = u64>) -> Found {
+        let heap = self.heap;
+        let objects = fields.filter_map(|field| heap.object(field, Type::Plain));
+        let connections = objects.filter_map(|object| {
+            *self.connections.entry(object).or_insert_with(|| heap.connection_of(object))
+        });
+        connections.map(Continuation::Response).collect()
+    }
+}
