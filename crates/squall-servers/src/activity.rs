@@ -1,6 +1,6 @@
 //! Writes what the nodes of a saved run did as `activity.jsonl`; see `docs/server-findings.md`.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
@@ -8,7 +8,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use squall_clients::traffic::accesses::{self, Access, Boundary};
 use squall_clients::traffic::{Call, Decoder, Message, describe_payload, mask_secrets};
-use squall_machines::{Activity, ActivityKind};
+use squall_machines::{Activity, ActivityKind, Attribution, Owner};
 use squall_terminal::secrets::mask_values_in_json;
 
 use crate::sources::Sources;
@@ -16,6 +16,7 @@ use crate::sqlite::{Databases, describe_commits};
 
 /// The name of the file among a run's logs.
 pub const ACTIVITY_FILE: &str = squall_world::real::ACTIVITY_FILE;
+const NS_PER_MS: u64 = 1_000_000;
 const LOG_BYTES_MAX: usize = 400;
 /// The file ends at this size.
 const FILE_BYTES_MAX: usize = 32 << 20;
@@ -49,6 +50,7 @@ impl ActivityLog<'_> {
         let mut written = 0;
         let mut sources = Sources::default();
         let databases = Databases::new(&self.list, self.nodes, self.origin_ms);
+        let connections = self.number_connections(&all_calls);
         for (index, activity) in self.list.iter().enumerate() {
             let is_guest = activity.node == self.nodes.len();
             let is_call = matches!(activity.kind, ActivityKind::Sent(_) | ActivityKind::Sqlite(_));
@@ -56,11 +58,17 @@ impl ActivityLog<'_> {
                 continue;
             }
             let mut lines = self.describe(activity, &mut partial_lines[activity.node]);
+            if let Some(Attribution::Whole(owner @ Owner::Request(_))) = &activity.attribution {
+                lines.iter_mut().for_each(|line| self.add_owner(line, owner, &connections));
+            }
             while let Some((position, call)) = calls.next_if(|(_, call)| call.request.sent <= index)
             {
                 let mut line = self.describe_call(call);
                 self.add_accesses(&mut line, call, accesses::site(&all_calls, position));
                 databases.complete(&mut line, activity);
+                if let Some(owner) = self.owner_of(&all_calls[position..]) {
+                    self.add_owner(&mut line, owner, &connections);
+                }
                 lines.push(line);
             }
             let is_full = written > FILE_BYTES_MAX;
@@ -69,10 +77,6 @@ impl ActivityLog<'_> {
                 line["node"] = self.name(activity.node).into();
                 if !activity.lines.is_empty() {
                     line["code"] = sources.describe(self.name(activity.node), &activity.lines);
-                }
-                if let Some((thread, ns)) = activity.handler {
-                    let ms = (ns / 1_000_000).cast_signed() - self.origin_ms.cast_signed();
-                    line["handler"] = json!({ "ms": ms, "ns": ns % 1_000_000, "thread": thread });
                 }
                 let text = line.to_string();
                 written += text.len();
@@ -94,6 +98,50 @@ impl ActivityLog<'_> {
 
     fn time_of(&self, index: usize) -> i64 {
         self.list[index].at_ms.cast_signed() - self.origin_ms.cast_signed()
+    }
+
+    /// Returns the number of each connection between nodes, by half the number of its ends.
+    fn number_connections(&self, calls: &[Call]) -> BTreeMap<u64, u64> {
+        let number = |call: &Call| match &self.list[call.request.sent].kind {
+            ActivityKind::Sent(transfer) => Some((transfer.end / 2, call.connection)),
+            _ => None,
+        };
+        calls.iter().filter_map(number).collect()
+    }
+
+    /// Returns the work that has made the first of these calls.
+    fn owner_of(&self, calls: &[Call]) -> Option<&Owner> {
+        let attribution = |call: &Call| self.list[call.request.sent].attribution.as_ref();
+        let own = attribution(&calls[0])?;
+        match own {
+            Attribution::Whole(owner) => Some(owner),
+            Attribution::Batch { owners, .. } => {
+                let is_in_batch =
+                    |call: &&Call| call.from == calls[0].from && attribution(call) == Some(own);
+                let remaining = calls.iter().take_while(is_in_batch).count();
+                owners[owners.len().checked_sub(remaining)?].as_ref()
+            }
+            _ => None,
+        }
+    }
+
+    fn add_owner(&self, line: &mut Value, owner: &Owner, connections: &BTreeMap<u64, u64>) {
+        let to_run_ms = |ms: u64| ms.cast_signed() - self.origin_ms.cast_signed();
+        match owner {
+            Owner::Request(request) => {
+                let ns = request.received_ns;
+                let ms = to_run_ms(ns / NS_PER_MS);
+                line["handler"] =
+                    json!({ "ms": ms, "ns": ns % NS_PER_MS, "thread": request.thread });
+                if let Some((client, sent_ms)) = &request.client {
+                    line["sender"] = json!({ "client": client, "ms": to_run_ms(*sent_ms) });
+                } else if let Some(connection) = connections.get(&(request.end / 2)) {
+                    line["sender"] = json!({ "connection": connection });
+                }
+            }
+            Owner::Worker(number) => line["worker"] = (*number).into(),
+            _ => {}
+        }
     }
 
     fn describe_call(&self, call: &Call) -> Value {
