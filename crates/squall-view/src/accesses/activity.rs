@@ -89,12 +89,22 @@ pub(crate) enum Boundary {
     Rollback,
 }
 
-/// A thread's work for one request, identified by the time at which it received that request.
+/// A node's work for one request, identified by the thread that read it and the time of that read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize)]
 pub(crate) struct HandlerId {
     pub(crate) ms: i64,
     ns: u32,
     thread: u32,
+}
+
+/// The origin of the request that a handler serves.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(untagged)]
+pub(crate) enum Sender {
+    /// One of squall's clients, and the time at which it sent the request.
+    Client { client: String, ms: i64 },
+    /// Another node, on the connection with this number.
+    Node { connection: u64 },
 }
 
 /// A call's use of one table, key or HTTP resource, as described in `squall-clients`.
@@ -131,6 +141,9 @@ pub(crate) struct Activity {
     /// Whether the plan has delayed its request or its response.
     pub(crate) held: bool,
     pub(crate) handler: Option<HandlerId>,
+    pub(crate) sender: Option<Sender>,
+    /// The number of its thread or task on its node, if that was not seen serving a request.
+    pub(crate) worker: Option<u64>,
     pub(crate) code: Vec<StepLine>,
     /// The history index of the request that caused it, if that is evident.
     #[serde(skip)]

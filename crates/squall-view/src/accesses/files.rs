@@ -1,12 +1,12 @@
 //! Adds the application's files to the model of accesses.
 //!
-//! A file operation takes no time and carries no ID, so only its thread can identify its task.
+//! A file operation takes no time and carries no ID, so only an observed handler identifies its task.
 
-use squall_collections::{SortedMap, SortedSet};
+use squall_collections::SortedMap;
 
 use super::activity::{Access, Action, Activity, HandlerId, Kind, Outcome, Response};
 use super::conflicts::Conflict;
-use super::{AccessLog, Attempt, Origin, Task};
+use super::{AccessLog, Attempt};
 
 /// A handler with more calls and file operations than this is left out.
 const HANDLER_LINES_MAX: usize = 256;
@@ -23,25 +23,14 @@ impl AccessLog {
         }
         handlers.retain(|_, own| own.len() <= HANDLER_LINES_MAX);
 
-        let callees: SortedSet<&str> = lines.iter().map(|it| it.to.as_str()).collect();
-        let mut unclaimed = Vec::from_iter(attempts);
         let mut log = Self::new(lines.to_vec(), attempts);
-        for (&(id, node), own) in &handlers {
+        for own in handlers.values() {
             for (position, index) in own.iter().enumerate() {
                 if is_access(lines, &own[position..]) {
                     log.add_file_access(*index, &own[..position]);
                 }
             }
-
-            // On a node that others call, a handler need not serve one of squall's clients.
-            let last_ms = own.last().map_or(id.ms, |it| lines[*it].ms);
-            let mut matches = (0..unclaimed.len()).filter(|position| {
-                let it = unclaimed[*position];
-                let is_open = it.may_continue || it.end_ms.is_none_or(|ms| last_ms < ms);
-                it.node == node && it.start_ms <= id.ms && is_open && !callees.contains(node)
-            });
-            let only = matches.next().filter(|_| matches.next().is_none());
-            log.add_handler(id, own, only.map(|position| unclaimed.remove(position)));
+            log.add_handler(own);
         }
         Some(log)
     }
@@ -75,27 +64,18 @@ impl AccessLog {
             Some(Response { ms: line.ms, text, outcome: Outcome::Done, arrived_ms: Some(line.ms) });
     }
 
-    /// Moves a handler's lines to a task of their own.
-    fn add_handler(&mut self, id: HandlerId, own: &[usize], attempt: Option<&Attempt>) {
-        let task = self.tasks.len();
-        let request = attempt.map(|it| it.request);
+    /// Adds a handler's file operations to its task.
+    fn add_handler(&mut self, own: &[usize]) {
         for &index in own {
-            let mut origin = Origin { task, parent: None, is_certain: true, is_relayed: false };
-            if let Some(guess) = self.origins[index] {
-                self.tasks[guess.task].calls.retain(|it| *it != index);
-                origin = Origin { task, is_certain: true, ..guess };
-            }
+            let Some(&origin) = self.file_origins.get(&index) else { continue };
+            let task = &mut self.tasks[origin.task];
             self.origins[index] = Some(origin);
-            self.lines[index].request = request;
-        }
+            self.lines[index].request = task.request;
 
-        let is_step = |line: &Activity| {
-            line.kind == Kind::Call
-                || matches!(line.action, Action::Read | Action::Write | Action::Rename)
-        };
-        let calls = own.iter().copied().filter(|it| is_step(&self.lines[*it])).collect();
-        let is_retry = attempt.is_some_and(|it| it.is_retry);
-        self.tasks.push(Task { request, is_retry, is_background: false, start_ms: id.ms, calls });
+            if matches!(self.lines[index].action, Action::Read | Action::Write | Action::Rename) {
+                task.calls.insert(task.calls.partition_point(|call| *call < index), index);
+            }
+        }
     }
 }
 

@@ -10,8 +10,10 @@
 //! worker. Nothing here knows a protocol: `squall-clients` has reduced each call to its accesses.
 
 pub(crate) mod activity;
+mod causes;
 pub(crate) mod conflicts;
 mod files;
+mod guesses;
 mod tasks;
 mod windows;
 
@@ -27,6 +29,8 @@ pub use self::windows::{Footprint, Survey, Window};
 pub struct Attempt {
     /// Identifies the request.
     pub request: u64,
+    /// The name of the client, if known.
+    pub client: String,
     /// The receiving node.
     pub node: String,
     /// A text with the values of its arguments.
@@ -47,13 +51,15 @@ pub(crate) struct AccessLog {
     /// The origin of each line that is a call under load.
     pub(crate) origins: Vec<Option<Origin>>,
     pub(crate) tasks: Vec<Task>,
+    /// The origin of each file operation whose handler was observed.
+    file_origins: SortedMap<usize, Origin>,
     /// The last boundary of each explicit transaction.
     boundaries: SortedMap<u64, usize>,
 }
 
 impl AccessLog {
     pub(crate) fn new(mut lines: Vec<Activity>, attempts: &[Attempt]) -> Self {
-        let (tasks, origins) = tasks::assign(&lines, attempts);
+        let tasks::Assigned { tasks, origins, file_origins } = tasks::assign(&lines, attempts);
         assert_eq!(origins.len(), lines.len());
 
         let mut boundaries = SortedMap::new();
@@ -65,7 +71,7 @@ impl AccessLog {
                 line.request = tasks[origin.task].request.or(line.request);
             }
         }
-        Self { lines, origins, tasks, boundaries }
+        Self { lines, origins, tasks, file_origins, boundaries }
     }
 
     pub(crate) fn task_of(&self, call: usize) -> Option<usize> {

@@ -108,6 +108,7 @@ pub(super) fn attempts(events: &Events) -> Vec<Attempt> {
         latest.insert(&message.key.from, attempts.len());
         attempts.push(Attempt {
             request,
+            client: message.key.from.clone(),
             node: message.key.to.clone(),
             arguments: message.fields.clone(),
             start_ms: to_ms(message.sent),
