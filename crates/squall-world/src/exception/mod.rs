@@ -6,6 +6,8 @@
 //! that reads it.
 
 mod frames;
+#[doc(hidden)]
+pub mod stack_traces;
 
 use std::mem;
 
