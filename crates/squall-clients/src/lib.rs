@@ -166,6 +166,27 @@ pub trait Session {
     /// Leaves repetitions out of the texts of errors. Those texts are part of a run's hash, so
     /// older plans must do without this.
     fn shorten_errors(&mut self) {}
+
+    /// Makes errors quote the title of an HTML page instead of its markup. Older plans must do
+    /// without this too.
+    fn summarize_pages(&mut self) {}
+
+    /// Returns the HTTP status with which the latest request ended, once.
+    fn take_status(&mut self) -> Option<HttpStatus> {
+        None
+    }
+}
+
+/// The status of a response to an HTTP mapping.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct HttpStatus {
+    /// The status code.
+    pub code: u16,
+    /// The path of the request, without its query.
+    pub path: String,
+    /// Whether the mapping gives this response a meaning.
+    pub is_mapped: bool,
 }
 
 /// A result that is yet to come.

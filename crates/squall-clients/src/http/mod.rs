@@ -1,6 +1,7 @@
 //! HTTP connections to a node.
 
 mod browser;
+mod error_pages;
 mod escape;
 pub(crate) mod har;
 mod html;
@@ -37,11 +38,13 @@ type Address = (usize, u16);
 pub(crate) struct HttpClient {
     pub(crate) target: Target,
     idle: BTreeMap<Address, SendRequest<String>>,
+    /// The status and the path of the latest request, if it has had a response.
+    last_status: Option<(u16, String)>,
 }
 
 impl HttpClient {
     pub(crate) const fn new(target: Target) -> Self {
-        Self { target, idle: BTreeMap::new() }
+        Self { target, idle: BTreeMap::new(), last_status: None }
     }
 
     /// Sends a request. Returns the status, and the body as JSON or else as a string.
@@ -107,6 +110,9 @@ impl HttpClient {
     ) -> Result<Response<Value>, Refusal> {
         let host = format!("{}:{port}", self.target.machines.nodes()[node].ip);
         request.headers_mut().entry(HOST).or_insert(host.try_into().map_err(unavailable_error)?);
+        let path = request.uri().path().to_owned();
+        self.last_status = None;
+
         let mut sender = self.take_or_connect(address).await?;
         let (head, body) =
             sender.send_request(request).await.map_err(indeterminate_error)?.into_parts();
@@ -116,6 +122,7 @@ impl HttpClient {
             .map_err(indeterminate_error)?
             .to_bytes();
         self.idle.insert(address, sender);
+        self.last_status = Some((head.status.as_u16(), path));
         Ok(Response::from_parts(head, parse_stored_value(&body)))
     }
 

@@ -7,13 +7,14 @@ use squall_node::Refusal;
 
 use super::HttpClient;
 use super::browser::Tab;
+use super::error_pages::summarize_page;
 use super::mapping::Routes;
 use super::reply::Reply;
 use super::response::StatusOutcome;
 use super::route::Route;
 use crate::{
-    Pending, REQUEST_ID, SendOutcome, Session, Target, indeterminate_error, refusal, request_id,
-    request_type, to_plain_text, unsupported_error,
+    HttpStatus, Pending, REQUEST_ID, SendOutcome, Session, Target, indeterminate_error, refusal,
+    request_id, request_type, to_plain_text, unsupported_error,
 };
 
 pub(super) struct MappedSession {
@@ -22,11 +23,21 @@ pub(super) struct MappedSession {
     /// The number that stands for the latest lease token, if that is not an integer, and the token.
     token: Option<(u64, Value)>,
     has_short_errors: bool,
+    summarizes_pages: bool,
+    /// Whether the mapping gives the latest response a meaning.
+    is_mapped: bool,
 }
 
 impl MappedSession {
     pub(super) const fn new(routes: Arc<Routes>, target: Target) -> Self {
-        Self { routes, http: HttpClient::new(target), token: None, has_short_errors: false }
+        Self {
+            routes,
+            http: HttpClient::new(target),
+            token: None,
+            has_short_errors: false,
+            summarizes_pages: false,
+            is_mapped: false,
+        }
     }
 
     async fn execute(&mut self, request: &Value) -> Result<Value, Refusal> {
@@ -50,14 +61,21 @@ impl MappedSession {
         let mut result = if let Some(browsers) = &routes.browsers {
             let profile = browsers.assign_profile(&self.http.target);
             let mut tab = Tab::new(browsers, &mut self.http, profile);
-            let reply = tab.send(route, &fields).await?;
+            let reply = tab.send(route, &fields).await;
+
+            // The page with a form, or a new login, may have failed before the request was sent.
+            self.is_mapped = match &reply {
+                Ok(reply) => route.find_case(reply).is_some(),
+                Err(_) => tab.last_status().is_some_and(|code| route.statuses.contains_key(&code)),
+            };
+            let reply = reply?;
             interpret(route, &reply, &|| tab.describe(&reply))?
         } else {
             let is_mapped = |status| route.statuses.contains_key(&status);
             let sent = self.http.send_following_redirects(route.build(&fields, &[])?, &is_mapped);
             let reply = Reply::new(sent.await?);
-            let is_short = self.has_short_errors;
-            interpret(route, &reply, &|| describe_response(reply.status, &reply.body, is_short))?
+            self.is_mapped = route.find_case(&reply).is_some();
+            interpret(route, &reply, &|| self.describe(&reply))?
         };
 
         let is_lease = !route.is_custom && request_type(request) == "dequeue";
@@ -66,6 +84,21 @@ impl MappedSession {
             self.token = result.insert("token".to_owned(), number.into()).map(|it| (number, it));
         }
         Ok(result.into())
+    }
+
+    fn describe(&self, reply: &Reply) -> String {
+        let status = reply.status.to_string();
+        let summary = self.summarizes_pages.then(|| summarize_page(reply)).flatten();
+        let body = summary.unwrap_or_else(|| to_plain_text(&reply.body));
+
+        // The error pages of aiohttp and Go begin with the status.
+        let is_repeated =
+            body.strip_prefix(&status).is_some_and(|rest| rest.starts_with([' ', ':']));
+        if self.has_short_errors && is_repeated {
+            format!("HTTP {body}")
+        } else {
+            format!("HTTP {status} {body}")
+        }
     }
 }
 
@@ -76,6 +109,15 @@ impl Session for MappedSession {
 
     fn shorten_errors(&mut self) {
         self.has_short_errors = true;
+    }
+
+    fn summarize_pages(&mut self) {
+        self.summarizes_pages = true;
+    }
+
+    fn take_status(&mut self) -> Option<HttpStatus> {
+        let (code, path) = self.http.last_status.take()?;
+        Some(HttpStatus { code, path, is_mapped: std::mem::take(&mut self.is_mapped) })
     }
 }
 
@@ -105,14 +147,6 @@ fn interpret(
         result.insert(name.clone(), if is_verbatim { value } else { normalize_integers(value) });
     }
     Ok(result)
-}
-
-fn describe_response(status: u16, body: &Value, is_short: bool) -> String {
-    let (status, body) = (status.to_string(), to_plain_text(body));
-
-    // The error pages of aiohttp and Go begin with the status.
-    let is_repeated = body.strip_prefix(&status).is_some_and(|rest| rest.starts_with([' ', ':']));
-    if is_short && is_repeated { format!("HTTP {body}") } else { format!("HTTP {status} {body}") }
 }
 
 /// Converts strings of digits and numbers such as 100.0 to integers. Workloads write only integers,

@@ -10,6 +10,7 @@ use squall_node::{Refusal, code};
 use squall_terminal::secrets::MASK;
 
 use super::{Browsers, Profile};
+use crate::http::error_pages::summarize_page;
 use crate::http::reply::{Reply, Source};
 use crate::http::route::{BuildError, COOKIE_PREFIX, Route, USER, render_path, render_text};
 use crate::http::{Address, HttpClient, REDIRECTS_MAX};
@@ -285,12 +286,19 @@ impl<'a> Tab<'a> {
         Ok(reply)
     }
 
+    pub(in crate::http) fn last_status(&self) -> Option<u16> {
+        self.http.last_status.as_ref().map(|(status, _)| *status)
+    }
+
     /// Describes a response for an error, without markup and without the profile's secrets.
     pub(in crate::http) fn describe(&self, reply: &Reply) -> String {
         let mut text = match (reply.location(), reply.page()) {
             // A query may have a token.
             (Some(location), _) => format!("to {}", location.split('?').next().unwrap_or_default()),
-            (None, Some(page)) => page.text.clone(),
+            (None, Some(page)) => {
+                let summary = (reply.status >= 500).then(|| summarize_page(reply)).flatten();
+                summary.unwrap_or_else(|| page.text.clone())
+            }
             (None, None) => to_plain_text(&reply.body),
         };
 
