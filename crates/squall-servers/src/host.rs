@@ -136,11 +136,12 @@ impl ServerHost {
 }
 
 impl Host for ServerHost {
-    fn step(&mut self, _: Moment, input: HostInput<'_>, _: &mut Outputs) -> Progress {
+    fn step(&mut self, at: Moment, input: HostInput<'_>, _: &mut Outputs) -> Progress {
         if let HostInput::Message { envelope, src, .. } = input {
             let body = serde_json::from_slice(&envelope.body).unwrap_or_default();
             let (node, client) = (self.actor.index(), src.to_owned());
-            self.commands.send(RuntimeCommand::Request { node, client, body }).ok();
+            let history_ns = at.now.0;
+            self.commands.send(RuntimeCommand::Request { node, client, body, history_ns }).ok();
         }
         self.progress()
     }

@@ -30,6 +30,7 @@ mod assertions;
 mod check;
 mod deprecated;
 mod drivers;
+mod errors;
 mod expect;
 mod faults;
 mod file;
@@ -77,6 +78,7 @@ use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 pub use self::activity::ACTIVITY_FILE;
 pub use self::antithesis::{FailedAssertion, SdkRecords};
 pub use self::drivers::{TestCounts, TestOutput, last_driver_outputs, runner_variables};
+pub use self::errors::LogExcerpt;
 use self::faults::leader::LeaderTracker;
 pub use self::file::{ClusterFile, Overrides};
 use self::host::{Mailbox, Network, ServerHost};
@@ -97,9 +99,10 @@ pub use squall_machines::{
 #[doc(hidden)]
 pub const MISSING_FEATURE: &str = "simulated machines lack";
 
-/// The knob that is 2 in new plans. Below that, message storms have no default limit, and errors
-/// may repeat an HTTP status. Without it, `setup` starts as soon as the ports are open, the final
-/// writes are not renumbered, and [`Environment::has_legacy_compose`] applies.
+/// The knob that is 3 in new plans. Below that, errors quote the markup of an HTML page. Below 2,
+/// message storms have no default limit, and errors may repeat an HTTP status. Without it, `setup`
+/// starts as soon as the ports are open, the final writes are not renumbered, and
+/// [`Environment::has_legacy_compose`] applies.
 pub const REVISION_KNOB: &str = "cluster_revision";
 
 /// The value of a plan's `cluster` knob.

@@ -1,5 +1,6 @@
 //! Puts the servers' logs on the run's clock. Their lines go into the trace as they appear, and
-//! each fault leaves a timestamped marker in the files. Every line is searched for assertions.
+//! each fault leaves a timestamped marker in the files. Every line is searched for assertions and
+//! stack traces.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeSet;
@@ -14,6 +15,7 @@ use squall_world::{Line, Output};
 use tokio::time::Instant;
 
 use crate::assertions::Assertions;
+use crate::errors::ErrorWatch;
 use crate::host::Mailbox;
 use crate::runtime::actor_id;
 use crate::sessions::Connector;
@@ -35,6 +37,7 @@ pub(crate) struct Logs {
     files: Vec<RefCell<LogTailer>>,
     mailboxes: Arc<[Mailbox]>,
     assertions: Rc<Assertions>,
+    errors: Rc<ErrorWatch>,
     /// The nodes that have been corrupted or removed. They may refuse to run, even with an
     /// `assert`.
     pub(crate) damaged: RefCell<BTreeSet<usize>>,
@@ -66,6 +69,7 @@ impl Logs {
             files: of_nodes.chain(of_adapters).map(tailer).map(RefCell::new).collect(),
             mailboxes: Arc::clone(mailboxes),
             assertions: Rc::clone(assertions),
+            errors: Rc::clone(&connector.errors),
             damaged: RefCell::default(),
             load_started_at: Cell::new(None),
         }
@@ -76,8 +80,25 @@ impl Logs {
         for file in &self.files[..self.mailboxes.len()] {
             file.borrow_mut().line_budget = BURST_LINES;
         }
+        self.errors.begin();
         self.load_started_at.set(Some(Instant::now()));
         self.append_marker_to_all("the load begins");
+    }
+
+    /// Ends the watch for errors, which first gets the lines that have not been read yet. They stay
+    /// unread, because the times at which lines enter the trace must not change.
+    pub(crate) fn end_error_watch(&self) {
+        if self.errors.has_ended() {
+            return;
+        }
+        for (node, file) in self.files[..self.mailboxes.len()].iter().enumerate() {
+            let file = file.borrow();
+            let unread = read_file_range(&file.path, file.offset, CHUNK_BYTES).unwrap_or_default();
+            for line in String::from_utf8_lossy(&unread).lines() {
+                self.errors.scan_log(node, line);
+            }
+        }
+        self.errors.end();
     }
 
     /// Passes new lines on to the World.
@@ -103,6 +124,9 @@ impl Logs {
         file.line_budget = BURST_LINES.min(file.line_budget + u32::from(is_traced));
         let (text, (node, name)) = (file.read_new_lines().unwrap_or_default(), file.node.clone());
         for line in text.lines().filter(|it| !it.starts_with(MARKER_PREFIX)) {
+            if index < self.mailboxes.len() {
+                self.errors.scan_log(node, line);
+            }
             let is_candidate = line.starts_with('{')
                 && (line.contains("\"always\"") || line.contains("\"sometimes\""));
             let message = is_candidate.then(|| serde_json::from_str(line).ok()).flatten();

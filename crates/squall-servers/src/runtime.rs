@@ -110,6 +110,8 @@ pub(crate) enum RuntimeCommand {
         node: usize,
         client: String,
         body: Value,
+        /// The time on the World's clock.
+        history_ns: u64,
     },
     ChangeNode(usize, Change),
     /// Closes a client's connections.
@@ -251,14 +253,16 @@ impl Cluster {
             tokio::select! {
                 biased;
                 order = orders.recv() => match order.unwrap_or(RuntimeCommand::Stop(None)) {
-                    RuntimeCommand::Request { node, client, body } => {
-                        self.sessions.submit(node, client, body);
+                    RuntimeCommand::Request { node, client, body, history_ns } => {
+                        self.sessions.submit(node, client, body, history_ns);
                     }
                     RuntimeCommand::ChangeNode(node, change) => {
+                        self.nemesis.logs.end_error_watch();
                         self.nemesis.apply_change(node, change);
                     }
                     RuntimeCommand::Disconnect(client) => self.sessions.disconnect(&client),
                     RuntimeCommand::Fault(event, begins) => {
+                        self.nemesis.logs.end_error_watch();
                         self.nemesis.apply_fault_event(&event, begins);
                     }
                     RuntimeCommand::EnterPhase(phase) => self.enter_phase(phase).await,
@@ -292,7 +296,8 @@ impl Cluster {
     ) -> Observations {
         let Connector { config, mailboxes, .. } = self.connector.clone();
         let mut observations = Observations::default();
-        if !config.knob.keep_ports {
+        self.nemesis.logs.end_error_watch();
+        if !config.knob.keep_ports && !config.plan.has_flag(real::ONE_AT_A_TIME_KNOB) {
             // The final checks may wait for more than an hour of virtual time.
             let is_watched = self.connector.livelock.get().is_none();
             tokio::select! {
@@ -311,6 +316,7 @@ impl Cluster {
         self.connector.finish_sdk(&mut observations);
         observations.findings.extend(mailboxes.iter().flat_map(Mailbox::take_findings));
         observations.marks.extend(self.connector.assertions.take_marks());
+        self.connector.errors.report(&config.plan, &mut observations);
         if let count @ 1.. = self.connector.restarts.count.get() {
             observations.marks.push((real::RESTARTS.to_owned(), count));
         }
@@ -399,6 +405,7 @@ impl Cluster {
         }
         let (node, mailbox) = (&machines.nodes()[exit.node], &mailboxes[exit.node]);
         let log = tail(&node.log);
+        self.connector.errors.discard();
         let crash_loop = self.connector.restarts.crash_loop_length(exit.node);
         self.nemesis.logs.append_marker(exit.node, &format!("ended with {}", exit.status));
         self.connector.restarts.set_incarnation(exit.node, None);

@@ -24,6 +24,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 
 use crate::antithesis::Sdk;
 use crate::assertions::Assertions;
+use crate::errors::{ErrorWatch, Submission};
 use crate::faults::LostResponses;
 use crate::file::{ClientChoice, Script};
 use crate::host::Mailbox;
@@ -51,6 +52,7 @@ pub(crate) struct Connector {
     /// The number of requests outside the history so far.
     pub(crate) probe_count: Rc<Cell<u64>>,
     pub(crate) assertions: Rc<Assertions>,
+    pub(crate) errors: Rc<ErrorWatch>,
     pub(crate) sdk: Rc<Sdk>,
     pub(crate) lost_responses: Rc<LostResponses>,
     pub(crate) restarts: Rc<Restarts>,
@@ -64,9 +66,8 @@ pub(crate) struct Sessions {
     connector: Rc<Connector>,
     /// The workload, which knows the responses to requests that the client does not support.
     workload: Box<dyn Machine>,
-    /// The requests of each client for each node, with their deadlines. A client has a limited
-    /// number in flight.
-    queues: BTreeMap<(String, usize), UnboundedSender<(Value, Instant)>>,
+    /// The requests of each client for each node. A client has a limited number in flight.
+    queues: BTreeMap<(String, usize), UnboundedSender<(Value, Submission)>>,
 }
 
 impl Sessions {
@@ -74,7 +75,13 @@ impl Sessions {
         Self { connector: Rc::new(connector), workload, queues: BTreeMap::new() }
     }
 
-    pub(crate) fn submit(&mut self, node: usize, client: String, mut request: Value) {
+    pub(crate) fn submit(
+        &mut self,
+        node: usize,
+        client: String,
+        mut request: Value,
+        history_ns: u64,
+    ) {
         let connector = Rc::clone(&self.connector);
         let kind = request["type"].as_str().unwrap_or_default();
         if kind == "init" {
@@ -102,7 +109,7 @@ impl Sessions {
             let fields = serde_json::from_str(fields).unwrap_or_default();
             connector.respond((node, &client), &request, Ok(fields));
         } else {
-            let deadline = Instant::now() + connector.config.timeout("rpc_timeout_ms");
+            let submission = Submission { at: Instant::now(), history_ns };
             connector.numbering.record(&connector.config.file.operations, &request);
             connector.add_request_id(&client, &mut request);
             let queue = self.queues.entry((client.clone(), node)).or_insert_with(|| {
@@ -110,11 +117,12 @@ impl Sessions {
                 spawn_local(connector.run_client_session(node, client, requests));
                 queue
             });
-            queue.send((request, deadline)).ok();
+            queue.send((request, submission)).ok();
         }
     }
 
     pub(crate) fn disconnect(&mut self, client: &str) {
+        self.connector.errors.record_disconnect();
         self.queues.retain(|(name, _), _| name != client);
         if let Some(protocol) = self.connector.config.file.client.protocol() {
             protocol.release_client(client);
@@ -123,6 +131,7 @@ impl Sessions {
 
     /// Closes all connections, so that no final request goes to a server that has been replaced.
     pub(crate) fn begin_final_phase(&mut self) {
+        self.connector.errors.record_disconnect();
         self.queues.clear();
         self.connector = Rc::new(Connector { is_final: true, ..Connector::clone(&self.connector) });
     }
@@ -146,6 +155,9 @@ impl Connector {
         let mut session = protocol.new_session(self.target(node, client));
         if self.config.has_revision(2) {
             session.shorten_errors();
+        }
+        if self.config.has_revision(3) {
+            session.summarize_pages();
         }
         session
     }
@@ -262,10 +274,12 @@ impl Connector {
         self: Rc<Self>,
         node: usize,
         client: String,
-        mut requests: UnboundedReceiver<(Value, Instant)>,
+        mut requests: UnboundedReceiver<(Value, Submission)>,
     ) {
         let mut session = self.new_session(node, &client);
-        while let Some((request, deadline)) = requests.recv().await {
+        while let Some((request, submission)) = requests.recv().await {
+            let deadline = submission.at + self.config.timeout("rpc_timeout_ms");
+            let _turn = self.errors.take_turn().await;
             let result = if Instant::now() >= deadline {
                 Err(refusal(
                     code::TEMPORARILY_UNAVAILABLE,
@@ -279,6 +293,8 @@ impl Connector {
                         spawn_local(async move {
                             let result = timeout_at(deadline, response).await;
                             let result = result.unwrap_or(Err(timeout_refusal()));
+                            let error = result.as_ref().err();
+                            this.errors.record_result(node, &request, submission, error, None);
                             let result = this.lost_responses.filter(node, result);
                             this.respond((node, &client), &request, result);
                         });
@@ -291,6 +307,8 @@ impl Connector {
                     }
                 }
             };
+            let status = session.take_status();
+            self.errors.record_result(node, &request, submission, result.as_ref().err(), status);
             self.respond((node, &client), &request, self.lost_responses.filter(node, result));
         }
     }

@@ -35,6 +35,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::antithesis::Sdk;
 use crate::assertions::Assertions;
 use crate::drivers::Drivers;
+use crate::errors::{ErrorWatch, LogExcerpt, add_server_logs};
 use crate::expect::EXPECT;
 use crate::faults::{CLOCK_SKEW, Clocks, LostResponses, Nemesis};
 use crate::file::{BROWSER, ClientChoice, Node, Script};
@@ -69,6 +70,10 @@ enum ErrorKind {
     Late,
     /// The servers are running, and have caused this storm.
     Storm(Box<Finding>),
+    /// An application has refused its first request until the step timed out.
+    Refused,
+    /// The check has failed before any load.
+    Check,
 }
 
 pub(crate) enum StartupOutcome {
@@ -159,6 +164,7 @@ pub(crate) async fn start(
         tokens: Rc::default(),
         probe_count: Rc::default(),
         assertions: Rc::new(Assertions::new(Arc::clone(mailboxes))),
+        errors: Rc::new(ErrorWatch::new(setting)),
         sdk: Rc::new(Sdk::new(&setting.plan)),
         lost_responses: Rc::new(LostResponses::new(setting.plan.seed)),
         restarts: Rc::new(Restarts::new(machines.nodes().len())),
@@ -179,7 +185,14 @@ pub(crate) async fn start(
             connector.end_run(finding);
             Ok(StartupOutcome::NotReady(connector.into()))
         }
-        Some(_) => Err(explain_failure(problem, setting, &machines).with_cause(Cause::NotReady)),
+        Some(_) => {
+            let is_refused = matches!(problem.kind, ErrorKind::Refused);
+            let cause = if is_refused { Cause::Rejected } else { Cause::NotReady };
+            Err(explain_failure(problem, setting, &machines).with_cause(cause))
+        }
+        None if matches!(problem.kind, ErrorKind::Check) => {
+            Err(add_server_logs(explain_failure(problem, setting, &machines), &connector))
+        }
         None => Err(explain_failure(problem, setting, &machines)),
     }
 }
@@ -194,9 +207,9 @@ fn describe_livelock(problem: &StartupError, connector: &Connector) -> Option<Fi
     }
 
     match &problem.kind {
-        ErrorKind::Failed => None,
+        ErrorKind::Failed | ErrorKind::Check => None,
         ErrorKind::Storm(finding) => Some(Finding::clone(finding)),
-        ErrorKind::Late => {
+        ErrorKind::Late | ErrorKind::Refused => {
             let mut logs = connector.machines.nodes().iter().map(|node| &node.log);
             let node = logs.position(|log| Some(log) == problem.log.as_ref()).unwrap_or(0);
             Some(connector.describe_unready(node, &problem.error.text))
@@ -224,6 +237,12 @@ fn explain_failure(problem: StartupError, setting: &RuntimeConfig, machines: &Ma
                 "\n  {}",
                 escape_for_display(&line.chars().take(LINE_CHARS_MAX).collect::<String>())
             ));
+        }
+
+        // The end of a long stack trace has only the frames of libraries.
+        let exception = LogExcerpt::read(&log, &setting.file.project_dir()).exception;
+        if let Some(exception) = exception.filter(|_| matches!(problem.kind, ErrorKind::Refused)) {
+            text.push_str(&format!("\nits last exception is {}", escape_for_display(&exception)));
         }
     }
     text.extend(setting.file.guessed_servers_warning().map(|guess| format!("\n{guess}")));
@@ -353,7 +372,10 @@ impl Startup<'_> {
 
         let entry = file.settings.get("check").or(file.settings.get(EXPECT));
         let line = entry.map_or(0, |entry| entry.line);
-        let failed = |text: String| startup_error(line, text, &connector.check_log());
+        let failed = |text: String| StartupError {
+            kind: ErrorKind::Check,
+            ..startup_error(line, text, &connector.check_log())
+        };
         // The check has its own time limits.
         let attempt = connector.run_initial_check();
         self.wait_with_timeout(u64::MAX, attempt, || failed(String::new())).await?.map_err(failed)
@@ -634,6 +656,14 @@ impl Startup<'_> {
                 .take()
                 .map(|it| format!("; the client's last error was: {}", escape_for_display(&it)));
             problem.error.text.extend(why);
+            let refuses = |state: &Readiness| matches!(state, Readiness::Refusing(_));
+            let is_application = !connector.config.file.operations.is_empty();
+            if matches!(problem.kind, ErrorKind::Late)
+                && is_application
+                && states.borrow().values().any(refuses)
+            {
+                problem.kind = ErrorKind::Refused;
+            }
             problem
         })?;
         let mut followers = Vec::new();

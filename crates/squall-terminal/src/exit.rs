@@ -29,6 +29,8 @@ pub enum Cause {
     OverLimit,
     /// Servers are running, but have not become ready for clients.
     NotReady,
+    /// An application is running, but has responded to the first requests with errors.
+    Rejected,
 }
 
 /// Invalid command-line usage.

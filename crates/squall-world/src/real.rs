@@ -49,6 +49,17 @@ pub const NOT_READY: &str = "SQ31";
 pub const JUDGES_STARTUP_KNOB: &str = "judges_startup";
 /// The setting and knob that make an application's errors in a run without faults a violation.
 pub const FAIL_ON_ERRORS_KNOB: &str = "fail_on_errors";
+/// The finding code for an unexpected 5xx status or an unhandled exception before the first fault.
+/// The finding's `raw` is the name of the error.
+pub const APPLICATION_ERROR: &str = "SQ32";
+/// The prefix of the mark, followed by an error's name, for the time of its first request, in ns.
+pub const ERROR_REQUEST_PREFIX: &str = "first request with the error ";
+/// The knob with which each request waits until the previous one has ended.
+pub const ONE_AT_A_TIME_KNOB: &str = "one_at_a_time";
+/// The prefix of the mark, followed by an error's name, for the result of a run with that knob.
+pub const ONE_AT_A_TIME_PREFIX: &str = "one request at a time with the error ";
+/// The mark that counts the responses before the first fault. It needs [`FAIL_ON_ERRORS_KNOB`].
+pub const RESPONSES_BEFORE_FAULTS: &str = "responses before the first fault";
 /// The knob that holds the digest of each simulated service's image.
 pub const IMAGES_KNOB: &str = "images";
 /// The mark that counts the exits that a restart policy has covered. It exists if there were any.
@@ -110,8 +121,10 @@ pub const REDEPLOY_FAULT: &str = "redeploy";
 pub fn is_reserved_mark(name: &str) -> bool {
     [PACKETS, AFFECTED, CHECK_RUNS, READ_BACKS, ASSERTIONS, FINAL_WRITES, STALL_MS, WRITE_DELAY_MS]
         .contains(&name)
-        || [DRIVER_RUNS, SKIPPED_TESTS, RESTARTS].contains(&name)
-        || name.starts_with(IDLE_FAULT_PREFIX)
+        || [DRIVER_RUNS, SKIPPED_TESTS, RESTARTS, RESPONSES_BEFORE_FAULTS].contains(&name)
+        || [IDLE_FAULT_PREFIX, ERROR_REQUEST_PREFIX, ONE_AT_A_TIME_PREFIX]
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
 }
 
 /// Maximum length of a host name.

@@ -84,10 +84,14 @@ impl Connector {
                 Failure::Unsettled if retries.proves_stuck_work() => {
                     let last = output.trim_end().lines().next_back().unwrap_or("exit status 2");
                     let what = format!(
-                        "never finishes: after {waited}, the check still reports: {}",
+                        "work is unfinished after {waited}, when the check still reports: {}",
                         truncate(last)
                     );
-                    (NEVER_FINISHES, what, READ_LOG)
+                    (
+                        NEVER_FINISHES,
+                        what,
+                        "read node-logs/check.log; to wait longer, raise --recovery",
+                    )
                 }
                 Failure::Unsettled => (
                     CHECK_UNSETTLED,

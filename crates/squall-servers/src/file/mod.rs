@@ -371,6 +371,12 @@ impl ClusterFile {
         self.path.parent().unwrap_or(Path::new("/")).to_owned()
     }
 
+    /// Returns the directory of the application's code, as its stack traces spell it.
+    pub(crate) fn project_dir(&self) -> String {
+        let dir = self.directory();
+        dir.canonicalize().unwrap_or(dir).to_string_lossy().into_owned()
+    }
+
     /// Returns whether this is a Compose file.
     #[must_use]
     pub const fn is_compose(&self) -> bool {

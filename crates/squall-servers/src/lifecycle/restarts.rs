@@ -230,6 +230,9 @@ impl Connector {
         if let Some(logs) = self.restarts.logs.get().filter(|_| exit.node < self.mailboxes.len()) {
             self.restarts.count.update(|count| count + 1);
             logs.append_marker(exit.node, &text);
+            if exit.status != Status::Code(0) {
+                self.errors.record_crash(exit.node);
+            }
             logs.add_line_to_trace(exit.node, &format!("[squall] the server {text}"));
         }
         if let Some(simulation) = self.machines.simulation() {

@@ -273,6 +273,12 @@ impl Plan {
         self.knobs.get(name).and_then(Value::as_str)
     }
 
+    /// Returns whether a knob is `true`.
+    #[must_use]
+    pub fn has_flag(&self, name: &str) -> bool {
+        self.knobs.get(name) == Some(&Value::Bool(true))
+    }
+
     /// Returns the value of a numeric knob.
     #[must_use]
     pub fn number_knob(&self, name: &str) -> Option<u64> {

@@ -1,0 +1,82 @@
+//! Quotes the part of a server's log that is most likely to explain why its requests fail.
+
+use std::path::Path;
+
+use squall_terminal::exit::{Cause, Failure};
+use squall_terminal::out::escape_for_display;
+use squall_world::exception::stack_traces::{StackTrace, StackTraceScanner};
+
+use crate::logs::{MARKER_PREFIX, read_file_range};
+use crate::sessions::Connector;
+
+/// The number of bytes that are read from the end of a log.
+const BYTES_MAX: u64 = 256 << 10;
+/// The number of lines that are quoted, and the maximum number of characters in each.
+const LINES_MAX: usize = 6;
+const LINE_CHARS_MAX: usize = 240;
+
+/// The end of a log, without the frames of stack traces.
+#[derive(Debug)]
+#[non_exhaustive]
+pub struct LogExcerpt {
+    /// The last exception, with its line in the application's code.
+    pub exception: Option<String>,
+    /// The last lines that differ in more than their numbers.
+    pub lines: Vec<String>,
+}
+
+impl LogExcerpt {
+    /// Reads the log of an application whose code is in the directory `project`.
+    #[must_use]
+    pub fn read(log: &Path, project: &str) -> Self {
+        let length = log.metadata().map_or(0, |metadata| metadata.len());
+        let bytes = read_file_range(log, length.saturating_sub(BYTES_MAX), BYTES_MAX);
+        let text = String::from_utf8_lossy(bytes.as_deref().unwrap_or_default());
+
+        let mut scanner = StackTraceScanner::new(project);
+        let mut plain = Vec::from_iter(text.lines().filter(|line| !scanner.scan_line(line, 0)));
+        plain.retain(|line| !line.trim().is_empty() && !line.starts_with(MARKER_PREFIX));
+
+        // Each failed request may have logged the same lines.
+        let shape = |line: &str| line.replace(|c: char| c.is_ascii_digit(), "");
+        let mut lines: Vec<String> = Vec::new();
+        for line in plain.into_iter().rev() {
+            let line: String = line.chars().take(LINE_CHARS_MAX).collect();
+            if lines.len() < LINES_MAX && lines.iter().all(|later| shape(later) != shape(&line)) {
+                lines.insert(0, line);
+            }
+        }
+        Self { exception: scanner.traces().last().map(StackTrace::describe), lines }
+    }
+}
+
+/// Adds the application's logs to the error about a check that has failed before any load.
+pub(crate) fn add_server_logs(failure: Failure, connector: &Connector) -> Failure {
+    if failure.cause() != Cause::Other {
+        return failure;
+    }
+
+    let project = connector.config.file.project_dir();
+    let mut text = failure.text().to_owned();
+    let mut has_exception = false;
+    for (index, node) in connector.machines.nodes()[..connector.mailboxes.len()].iter().enumerate()
+    {
+        connector.machines.save_log(index);
+        let LogExcerpt { exception, lines } = LogExcerpt::read(&node.log, &project);
+        let name = &node.machine.name;
+        if let Some(exception) = exception {
+            text.push_str(&format!("\n{name} logged {}", escape_for_display(&exception)));
+            has_exception = true;
+        } else if node.machine.port.is_some() && !lines.is_empty() {
+            text.push_str(&format!("\nthe log of {name} ends with:"));
+            text.extend(lines.iter().map(|line| format!("\n  {}", escape_for_display(line))));
+        }
+    }
+
+    // The application has run far enough to fail by itself, unless it was refused a feature.
+    let simulation = connector.machines.simulation();
+    let lacks_feature =
+        simulation.is_some_and(|simulation| !simulation.missing_services().is_empty());
+    let cause = if has_exception && !lacks_feature { Cause::Rejected } else { Cause::Other };
+    Failure::environment(text).with_summary(failure.summary().to_owned()).with_cause(cause)
+}

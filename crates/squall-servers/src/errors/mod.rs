@@ -1,0 +1,290 @@
+//! Watches for an application's errors while no fault can have caused them: responses with an
+//! unexpected 5xx status, and exceptions that nothing has caught.
+//!
+//! The watch lasts from the start of the load until the first fault or the end of the final
+//! requests. It sends nothing to the World and sets no timer, so it has no effect on a run's hash.
+//! `causes.rs` decides afterward which observations are errors.
+
+mod causes;
+mod excerpts;
+
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+use squall_clients::HttpStatus;
+use squall_node::{Refusal, code};
+use squall_world::exception::stack_traces::StackTraceScanner;
+use squall_world::real::{
+    APPLICATION_ERROR, ERROR_REQUEST_PREFIX, FAIL_ON_ERRORS_KNOB, ONE_AT_A_TIME_KNOB,
+    RESPONSES_BEFORE_FAULTS,
+};
+use squall_world::{Finding, Plan};
+use tokio::sync::{Mutex, MutexGuard};
+use tokio::time::Instant;
+
+use self::causes::{ApplicationError, exception_name};
+pub use self::excerpts::LogExcerpt;
+pub(crate) use self::excerpts::add_server_logs;
+use crate::new_finding;
+use crate::runtime::{Observations, RuntimeConfig};
+
+/// Maximum number of failed requests of each kind, and of disconnects, that are kept. Further ones
+/// are ignored.
+const RECORDS_MAX: usize = 10_000;
+/// Maximum number of distinct errors that are reported. Further ones are dropped.
+const ERRORS_MAX: usize = 100;
+/// The longest time between an event and the reading of its stack trace.
+const LOG_DELAY_MS: u64 = 250;
+
+pub(crate) struct ErrorWatch {
+    project: String,
+    record: RefCell<Record>,
+    /// The right to send a request, if requests must not overlap.
+    turn: Option<Mutex<()>>,
+}
+
+/// The observations. Times are in ms since the start of the load.
+#[derive(Default)]
+struct Record {
+    load_started_at: Option<Instant>,
+    has_ended: bool,
+    /// The log of each node.
+    logs: Vec<StackTraceScanner>,
+    /// The names of the exceptions that were logged before the load.
+    boot_exceptions: BTreeSet<String>,
+    /// The times at which squall closed connections, in ascending order.
+    disconnects_ms: Vec<u64>,
+    first_timeout_ms: Option<u64>,
+    /// For each operation, the time at which its first successful request was sent.
+    first_success_ms: BTreeMap<String, u64>,
+    /// The requests with a 5xx status or without any, in the order in which they ended.
+    failures: Vec<FailedRequest>,
+    failure_counts: BTreeMap<FailureKind, usize>,
+    responses: u64,
+}
+
+/// The start of a request.
+#[derive(Clone, Copy)]
+pub(crate) struct Submission {
+    pub(crate) at: Instant,
+    /// The same moment on the World's clock, which the history uses.
+    pub(crate) history_ns: u64,
+}
+
+struct FailedRequest {
+    node: usize,
+    operation: String,
+    kind: FailureKind,
+    status: Option<HttpStatus>,
+    /// The client's description of the response.
+    text: String,
+    history_ns: u64,
+    sent_ms: u64,
+    ended_ms: u64,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum FailureKind {
+    /// A 5xx status that the mapping lacks.
+    UnexpectedStatus,
+    /// A 5xx status that the mapping lists.
+    ExpectedStatus,
+    /// An unknown outcome without a status, such as a closed connection or a timeout.
+    NoStatus,
+}
+
+impl Record {
+    fn ms_at(&self, moment: Instant) -> u64 {
+        let elapsed = self.load_started_at.map(|start| moment.saturating_duration_since(start));
+        elapsed.map_or(0, |time| u64::try_from(time.as_millis()).unwrap_or(u64::MAX))
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.ms_at(Instant::now())
+    }
+
+    const fn is_watching(&self) -> bool {
+        self.load_started_at.is_some() && !self.has_ended
+    }
+}
+
+impl ErrorWatch {
+    pub(crate) fn new(config: &RuntimeConfig) -> Self {
+        let project = config.file.project_dir();
+        let logs = config.plan.nodes.iter().map(|_| StackTraceScanner::new(&project)).collect();
+        Self {
+            project,
+            record: RefCell::new(Record { logs, ..Record::default() }),
+            turn: config.plan.has_flag(ONE_AT_A_TIME_KNOB).then(Mutex::default),
+        }
+    }
+
+    /// Waits until no other request is in progress, if the plan asks for that. The World already
+    /// ensures it for all but the final requests.
+    pub(crate) async fn take_turn(&self) -> Option<MutexGuard<'_, ()>> {
+        Some(self.turn.as_ref()?.lock().await)
+    }
+
+    /// Begins the watch. The logs must have been scanned up to now.
+    pub(crate) fn begin(&self) {
+        let record = &mut *self.record.borrow_mut();
+        for log in &mut record.logs {
+            record.boot_exceptions.extend(log.traces().iter().map(exception_name));
+            *log = StackTraceScanner::new(&self.project);
+        }
+        record.load_started_at = Some(Instant::now());
+
+        // The ports have just been probed.
+        record.disconnects_ms.push(0);
+    }
+
+    pub(crate) fn has_ended(&self) -> bool {
+        self.record.borrow().has_ended
+    }
+
+    pub(crate) fn end(&self) {
+        self.record.borrow_mut().has_ended = true;
+    }
+
+    /// Ends the watch without any error, after a crash that is reported by itself.
+    pub(crate) fn discard(&self) {
+        let record = &mut *self.record.borrow_mut();
+        if !record.has_ended {
+            *record = Record { has_ended: true, ..Record::default() };
+        }
+    }
+
+    pub(crate) fn scan_log(&self, node: usize, line: &str) {
+        let mut record = self.record.borrow_mut();
+        if !record.has_ended {
+            let now_ms = record.now_ms();
+            record.logs[node].scan_line(line, now_ms);
+        }
+    }
+
+    /// Notes that a server has failed, and that its policy restarts it.
+    pub(crate) fn record_crash(&self, node: usize) {
+        let mut record = self.record.borrow_mut();
+        if record.is_watching() {
+            let since_ms = record.now_ms().saturating_sub(LOG_DELAY_MS);
+            record.logs[node].record_crash(since_ms);
+        }
+    }
+
+    pub(crate) fn record_disconnect(&self) {
+        let mut record = self.record.borrow_mut();
+        if record.is_watching() && record.disconnects_ms.len() < RECORDS_MAX {
+            let now_ms = record.now_ms();
+            record.disconnects_ms.push(now_ms);
+        }
+    }
+
+    /// Notes the end of one attempt at a request.
+    pub(crate) fn record_result(
+        &self,
+        node: usize,
+        request: &Value,
+        submission: Submission,
+        error: Option<&Refusal>,
+        status: Option<HttpStatus>,
+    ) {
+        let mut record = self.record.borrow_mut();
+        if !record.is_watching() {
+            return;
+        }
+        let operation = request["type"].as_str().unwrap_or_default().to_owned();
+        let sent_ms = record.ms_at(submission.at);
+        let ended_ms = record.now_ms();
+        if error.is_some_and(|error| error.code == code::TIMEOUT) {
+            record.first_timeout_ms.get_or_insert(ended_ms);
+        } else {
+            record.responses += 1;
+        }
+        if error.is_none() {
+            record.first_success_ms.entry(operation.clone()).or_insert(sent_ms);
+        }
+
+        let kind = match &status {
+            Some(status) if status.code < 500 => return,
+            Some(status) if status.is_mapped => FailureKind::ExpectedStatus,
+            Some(_) => FailureKind::UnexpectedStatus,
+            None if error.is_none_or(Refusal::is_definite) => return,
+            None => FailureKind::NoStatus,
+        };
+        let count = record.failure_counts.entry(kind).or_default();
+        *count += 1;
+        if *count <= RECORDS_MAX {
+            let text = error.map(|error| error.text.clone()).unwrap_or_default();
+            let history_ns = submission.history_ns;
+            let failure = FailedRequest {
+                node,
+                operation,
+                kind,
+                status,
+                text,
+                history_ns,
+                sent_ms,
+                ended_ms,
+            };
+            record.failures.push(failure);
+        }
+    }
+
+    /// Adds a finding for each occurrence of an error. Those of one error are equal.
+    pub(crate) fn report(&self, plan: &Plan, observations: &mut Observations) {
+        let record = self.record.borrow();
+        assert!(record.has_ended, "a trace may be incomplete while the watch lasts");
+        if plan.has_flag(FAIL_ON_ERRORS_KNOB) {
+            observations.marks.push((RESPONSES_BEFORE_FAULTS.to_owned(), record.responses));
+        }
+
+        let mut known: Vec<Finding> = Vec::new();
+        for error in causes::find_errors(&record, plan.boot().is_some()) {
+            let name = error.name();
+            if let Some(first) = known.iter().find(|finding| finding.raw == name) {
+                observations.findings.push(first.clone());
+            } else if known.len() < ERRORS_MAX {
+                if let Some(request) = error.request {
+                    let mark = format!("{ERROR_REQUEST_PREFIX}{name}");
+                    observations.marks.push((mark, request.history_ns));
+                }
+                let finding = to_finding(&error, name, plan);
+                observations.findings.push(finding.clone());
+                known.push(finding);
+            }
+        }
+    }
+}
+
+fn to_finding(error: &ApplicationError<'_>, name: String, plan: &Plan) -> Finding {
+    let node = &plan.nodes[error.node];
+    let status = error.request.and_then(|request| request.status.as_ref());
+    let operation = error.request.map_or("", |request| &request.operation);
+    let exception = error.trace.map(|trace| trace.describe());
+
+    let what = match (error.request, status, exception) {
+        (None, _, exception) => {
+            format!("{node} logged an unhandled exception: {}", exception.unwrap_or_default())
+        }
+        (Some(_), Some(status), Some(exception)) => {
+            format!("{operation} got HTTP {}, and {node} logged {exception}", status.code)
+        }
+        (Some(_), None, Some(exception)) => {
+            format!("{operation} failed, and {node} logged {exception}")
+        }
+        (Some(request), _, None) => {
+            format!("{operation} got {}", Vec::from_iter(request.text.split_whitespace()).join(" "))
+        }
+    };
+    let help = match (error.trace, status) {
+        (None, Some(status)) => format!(
+            "no stack trace was found for it in the logs. Django prints none with DEBUG = False, \
+             unless LOGGING has a console handler. If status {} is a regular outcome, add it to \
+             the table http.{operation}",
+            status.code
+        ),
+        _ => format!("node-logs/{node}.log has the stack trace"),
+    };
+    new_finding(APPLICATION_ERROR, node.clone(), what, name, &help)
+}
