@@ -79,6 +79,8 @@ pub(crate) struct Knobs {
     pub(crate) maelstrom_checks: bool,
     /// Whether a hunt generated the plan.
     pub(crate) hunt: bool,
+    /// Whether each manual request waits until the previous one has ended.
+    pub(crate) one_at_a_time: bool,
 
     fail_on_errors: bool,
     boot: Option<Boot>,

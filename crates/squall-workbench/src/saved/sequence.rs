@@ -95,7 +95,8 @@ pub fn explain_servers(
 
     let mut findings = checked.findings.iter().map(|(finding, _)| finding);
     let of_check = findings.find(|it| [CHECK_FAILED, NEVER_FINISHES].contains(&it.code));
-    let message = of_check.map_or("", |finding| &finding.what);
+    let error = checked.application_errors().next().filter(|_| checked.has_failed_with_error());
+    let message = of_check.or(error.map(|(error, _)| error)).map_or("", |finding| &finding.what);
     EventSequence::from_violation(trace, activity, fault_free, &proof_of(checked), message)
 }
 

@@ -235,7 +235,11 @@ fn run_seed(plan: Plan, is_doubled: bool) -> Result<(SeedResult, Vec<String>), R
 /// Returns the first few distinct exceptions that the nodes of a run raised and survived.
 pub(crate) fn distinct_exceptions<'f>(findings: impl Iterator<Item = &'f Finding>) -> Vec<String> {
     let mut texts: Vec<String> = Vec::new();
-    for text in findings.filter_map(Finding::exception) {
+    let describe = |finding: &'f Finding| match finding.code {
+        squall_world::real::APPLICATION_ERROR => Some(finding.what.as_str()),
+        _ => finding.exception(),
+    };
+    for text in findings.filter_map(describe) {
         if texts.len() < EXCEPTIONS_MAX && !texts.iter().any(|known| known == text) {
             texts.push(text.to_owned());
         }

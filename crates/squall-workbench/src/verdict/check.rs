@@ -9,7 +9,7 @@ use squall_check::text::{Advice, AppliedFault, FaultEffect, RunContext};
 use squall_check::{Anomaly, FaultSpan, Outcome, Verdict, answers, truncation_span};
 use squall_collections::SortedSet;
 use squall_history::{Event, History, Name, Value, trace};
-use squall_world::real::{MESSAGE_STORM, NOT_READY};
+use squall_world::real::{APPLICATION_ERROR, MESSAGE_STORM, NOT_READY};
 use squall_world::{DATA_RACE, End, Finding, Plan, Report};
 
 use crate::plan::asserts::{Assertion, metric_value};
@@ -167,6 +167,25 @@ impl CheckedRun {
         found.filter(|_| self.has_servers())
     }
 
+    /// Returns the errors of an application before the first fault, each with its count.
+    pub fn application_errors(&self) -> impl Iterator<Item = &(Finding, u64)> {
+        self.findings.iter().filter(|(finding, _)| finding.code == APPLICATION_ERROR)
+    }
+
+    /// Returns whether those errors violate a guarantee, and so are not only warnings.
+    #[must_use]
+    pub fn has_error_violation(&self) -> bool {
+        let mut anomalies = self.promises.iter().flat_map(|(_, outcome)| &outcome.anomalies);
+        anomalies.any(|anomaly| *anomaly.class == servers::SERVER_ERROR)
+    }
+
+    /// Returns whether the run's first anomaly is one of those errors.
+    #[must_use]
+    pub fn has_failed_with_error(&self) -> bool {
+        let first = self.promises.iter().find_map(|(_, outcome)| outcome.anomalies.first());
+        first.is_some_and(|anomaly| *anomaly.class == servers::SERVER_ERROR)
+    }
+
     /// Returns why the plan cannot run in virtual time, if this run ended for such a reason.
     #[must_use]
     pub fn real_time_reason(&self) -> Option<String> {
@@ -212,7 +231,9 @@ impl CheckedRun {
         let outcomes = || self.promises.iter().map(|(_, outcome)| outcome);
         let anomaly = outcomes().find_map(|outcome| outcome.anomalies.first());
         let own = self.findings.iter().find(|(finding, _)| finding.is_assertion());
-        let finding = || self.findings.first().map(|(finding, _)| finding.to_string());
+        // An application's error is an anomaly if it affects the verdict.
+        let cause = self.findings.iter().find(|(finding, _)| finding.code != APPLICATION_ERROR);
+        let finding = || cause.map(|(finding, _)| finding.to_string());
         let assertion = || {
             let mut wrong = self.asserted.iter().filter(|it| it.verdict != Verdict::Held);
             wrong.next().map(|it| match &it.figure {
@@ -494,8 +515,9 @@ pub(crate) fn merge_findings(findings: Vec<(u64, Finding)>) -> Vec<(Finding, u64
     let mut groups: Vec<(Finding, u64)> = Vec::new();
     for (_, finding) in findings {
         let same = |other: &Finding| {
+            let is_named = finding.is_assertion() || finding.code == APPLICATION_ERROR;
             (other.code, &other.node, &other.help) == (finding.code, &finding.node, &finding.help)
-                && (!finding.is_assertion() || other.raw == finding.raw)
+                && (!is_named || other.raw == finding.raw)
         };
         match groups.iter_mut().find(|(other, _)| same(other)) {
             Some((_, count)) => *count += 1,

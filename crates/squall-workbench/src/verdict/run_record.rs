@@ -312,6 +312,7 @@ const FINDING_CODES: &[&str] = &[
     squall_world::real::NEVER_FINISHES,
     squall_world::real::NEVER_RECOVERS,
     squall_world::real::NOT_READY,
+    squall_world::real::APPLICATION_ERROR,
     squall_world::real::PROBE_LOST,
     squall_world::real::PROBE_UNREAD,
     OWN_TIME,

@@ -56,7 +56,8 @@ fn a_slow_crash_loop_is_a_finding() {
 fn a_check_that_never_settles_is_stuck_work() {
     let shell = shell_with_check("echo request-1 is open; exit 2", "");
     let ended = hunt(&shell, "--runs 1 --nemesis none --no-shrink");
-    ended.assert_code(1).assert_stdout_contains("Never finishes: after 70 minutes");
+    ended.assert_code(1).assert_stdout_contains("Work is unfinished after 70 minutes");
+    ended.assert_stdout_contains("--recovery");
 }
 
 #[test]

@@ -114,6 +114,10 @@ impl Clients {
         };
         let place = self.plan.nodes.iter().position(|name| *name == node);
         if let (Some(place), Some(slot)) = (place, parse_slot(&f, &args)) {
+            if self.knobs.one_at_a_time {
+                self.deferred_requests.push_back((place, slot));
+                return self.send_deferred_request(at, out);
+            }
             return self.send_slot_request(at, place, slot, out);
         }
         let request = parse_request(self.workload.name, &f, &args);
@@ -130,6 +134,16 @@ impl Clients {
         });
         let turn = Turn { slot: MANUAL_BASE | nth as u64, ..self.worker_turn(worker, 0) };
         self.invoke(at, turn, request, out);
+    }
+
+    /// Sends the next deferred request, if no request is in progress.
+    pub(super) fn send_deferred_request(&mut self, at: Moment, out: &mut Outputs) {
+        while !self.deferred_requests.is_empty()
+            && !self.workers.iter().any(|worker| worker.is_busy)
+            && let Some((place, request)) = self.deferred_requests.pop_front()
+        {
+            self.send_slot_request(at, place, request, out);
+        }
     }
 
     /// Sends the workload's request for a slot to a node, unless all the node's clients are busy.

@@ -32,7 +32,7 @@ pub(super) use self::panicking::PanickingClients;
 pub(crate) use self::retries::RETRIES_FIELD;
 use crate::plan::generate::slot_gap;
 use crate::plan::knobs::Knobs;
-use crate::plan::manual::ManualActions;
+use crate::plan::manual::{ManualActions, SlotRequest};
 
 const DOMAIN_INIT: u64 = 0x696e_6974_0000_0001;
 
@@ -90,6 +90,9 @@ pub(crate) struct Clients {
     main_phase_start: Instant,
     /// Number of manual clients so far. They are numbered downward from -1.
     manual_clients_count: i64,
+    /// The requests that are due but must not overlap with the current one, each with the index of
+    /// its node. Only the plan's manual requests get here, which limits their number.
+    deferred_requests: VecDeque<(usize, SlotRequest)>,
 
     /// The first client, which exists in every run.
     first_client: ActorId,
@@ -268,6 +271,7 @@ impl Clients {
             manual_actions: ManualActions::from_plan(plan).unwrap_or_default(),
             main_phase_start: Instant(0),
             manual_clients_count: 0,
+            deferred_requests: VecDeque::new(),
             first_client,
             next_actor: first_client.0,
             next_name: 0,

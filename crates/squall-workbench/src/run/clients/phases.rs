@@ -187,6 +187,7 @@ impl Clients {
 
     /// Advances the current phase after a worker has become idle.
     pub(super) fn handle_idle_worker(&mut self, at: Moment, out: &mut Outputs) {
+        self.send_deferred_request(at, out);
         match self.phase {
             Phase::Main => {
                 if let Some(slot) = self.waiting_slot.take() {

@@ -9,6 +9,7 @@ use squall_history::{Kind, Value};
 use squall_workload::CRASH;
 use squall_workload::operations::OPERATIONS;
 use squall_workloads::profiles::find_profile;
+use squall_world::real::FAIL_ON_ERRORS_KNOB;
 use squall_world::{Bounds, End, Plan, World};
 
 use super::strategy::Strategy;
@@ -127,6 +128,8 @@ impl HuntRun {
             *faults.entry(kind.to_owned()).or_default() += 1;
         }
         let has_read_data = has_read_data(plan, checked);
+        let findings = checked.findings.iter().map(|(finding, _)| finding);
+        let warnings = findings.filter(|_| !plan.has_flag(FAIL_ON_ERRORS_KNOB));
         Self {
             number,
             plan: Arc::clone(plan),
@@ -150,7 +153,7 @@ impl HuntRun {
             // Without reads, as for echo or unique IDs, there is nothing to replicate.
             has_peer_messages: has_read_data.and_then(|_| checked.has_peer_messages()),
             goals: checked.goals.clone(),
-            exceptions: distinct_exceptions(checked.findings.iter().map(|(finding, _)| finding)),
+            exceptions: distinct_exceptions(warnings),
             finding: None,
             doubt: None,
         }

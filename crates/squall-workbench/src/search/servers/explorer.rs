@@ -38,6 +38,10 @@ const EPISODES_MAX: usize = 4;
 const OUTAGE_ALLOWANCE: u64 = 30_000;
 const BRIEF_OUTAGE_ALLOWANCE: u64 = 6_000;
 const OUTAGE_ONE_IN: u64 = 5;
+/// With `fail_on_errors`, one in this many runs is a burst, or one in the second number if a check
+/// or a driver needs the runs with faults.
+const BURST_ONE_IN: u64 = 3;
+const CHECKED_BURST_ONE_IN: u64 = 5;
 /// The limits on distinct signals, and on the log lines among them. Further ones are ignored.
 const SIGNALS_MAX: usize = 4_096;
 const LOG_LINES_MAX: u64 = 2_000;
@@ -69,6 +73,8 @@ pub(super) struct Explorer<'h> {
     conflicts: Option<ConflictSearch<'h>>,
     /// The number of runs that `conflicts` has chosen. The other strategies do not count them.
     conflict_runs: u64,
+    /// The number of runs with [`Strategy::Burst`], which no other strategy counts.
+    burst_runs: u64,
     /// The signals by the hashes of their texts.
     signals: SortedMap<u64, SeenSignal>,
     /// The runs of the current boot that can be extended.
@@ -136,6 +142,7 @@ impl<'h> Explorer<'h> {
             executor,
             conflicts: ConflictSearch::new(hunt, &executor.plan(hunt.seed_of_run(0))),
             conflict_runs: 0,
+            burst_runs: 0,
             signals: SortedMap::new(),
             parents: Vec::new(),
             runs: 0,
@@ -152,8 +159,13 @@ impl<'h> Explorer<'h> {
     }
 
     pub(super) fn candidate(&mut self, number: u64) -> Candidate {
-        let ordinary_number = number - self.conflict_runs;
-        let Some(conflicts) = &mut self.conflicts else { return self.ordinary_candidate(number) };
+        let ordinary_number = number - self.conflict_runs - self.burst_runs;
+        if self.is_burst_due(number) {
+            return self.burst_candidate(number, ordinary_number);
+        }
+        let Some(conflicts) = &mut self.conflicts else {
+            return self.ordinary_candidate(ordinary_number);
+        };
 
         let empty = self.hunt.empty_plan(self.executor, ordinary_number);
         if let Some(candidate) =
@@ -164,6 +176,23 @@ impl<'h> Explorer<'h> {
         }
         let survey = conflicts.observes_ordinary_run().then(Vec::new);
         Candidate { survey, ..self.ordinary_candidate(ordinary_number) }
+    }
+
+    /// Errors count only before the first fault, so most other runs can hardly find any.
+    const fn is_burst_due(&self, number: u64) -> bool {
+        let hunt = self.hunt;
+        let one_in =
+            if hunt.has_check || hunt.has_drivers { CHECKED_BURST_ONE_IN } else { BURST_ONE_IN };
+        hunt.fails_on_errors && !hunt.has_fixed_length && (number + 1).is_multiple_of(one_in)
+    }
+
+    fn burst_candidate(&mut self, number: u64, ordinary_number: u64) -> Candidate {
+        let empty = self.hunt.empty_plan(self.executor, ordinary_number);
+        let seed = draw_key(self.hunt.seed, DOMAIN, number, 4);
+        let mut episode = Episode::new(self.hunt, empty, 0, seed);
+        episode.dense_burst(self.burst_runs);
+        self.burst_runs += 1;
+        Candidate::new(Strategy::Burst, episode.finish(), None)
     }
 
     fn ordinary_candidate(&mut self, number: u64) -> Candidate {
@@ -310,7 +339,7 @@ impl<'h> Explorer<'h> {
             conflicts.learn(scenes, run);
         }
         // Their requests and holds are fixed, so no episode can continue them.
-        if matches!(candidate.strategy, Strategy::Survey | Strategy::Conflict) {
+        if matches!(candidate.strategy, Strategy::Survey | Strategy::Conflict | Strategy::Burst) {
             return;
         }
 

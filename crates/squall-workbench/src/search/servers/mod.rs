@@ -16,6 +16,7 @@ mod explorer;
 mod findings;
 mod flips;
 mod load;
+mod one_at_a_time;
 mod rollout;
 mod schedules;
 mod search;
@@ -29,6 +30,7 @@ use squall_world::Plan;
 use squall_world::variations::{Signal, Variation};
 
 pub use self::explorer::Coverage;
+pub use self::one_at_a_time::OneAtATime;
 pub use self::search::SearchedRun;
 pub use self::strategy::Strategy;
 use crate::plan::server_faults::{CustomFaults, Exemptions};
@@ -95,6 +97,8 @@ pub struct ServerHunt {
     pub has_operations: bool,
     /// Whether the cluster file has its own check.
     pub has_check: bool,
+    /// Whether an application's errors without faults are findings.
+    pub fails_on_errors: bool,
     /// Whether the cluster file has drivers or a test template.
     pub has_drivers: bool,
     /// Whether the user has chosen the request rate, which no run then exceeds.

@@ -18,8 +18,8 @@ use super::episode::needs_only_nodes;
 use super::{Executor, ServerHunt};
 use crate::plan::server_faults::{self as faults, LEADER_SUFFIX, with_events};
 
-/// Simulated work may stay open this long. That exceeds the hour after which Celery redelivers a
-/// task, which is the longest common default.
+/// Simulated work may stay open this long, or for a longer recovery time. That exceeds the hour
+/// after which Celery redelivers a task.
 const LIVENESS_SECONDS: u64 = 70 * 60;
 /// The length of each crash in a series, in µs.
 const CRASH_US: u64 = 300_000;
@@ -47,7 +47,8 @@ impl ServerHunt {
             plan.knobs.insert(FIRST_COMMAND_KNOB.to_owned(), name.cloned().into());
         }
         if self.has_check {
-            plan.knobs.insert(LIVENESS_KNOB.to_owned(), LIVENESS_SECONDS.into());
+            let seconds = LIVENESS_SECONDS.max(plan.phases.recovery_ms / 1_000);
+            plan.knobs.insert(LIVENESS_KNOB.to_owned(), seconds.into());
         }
         plan
     }

@@ -3,8 +3,9 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
 
+use squall_history::Kind;
 use squall_terminal::exit::Failure;
-use squall_world::real::{CHECK_CRASHED, TEST_ERROR};
+use squall_world::real::{CHECK_CRASHED, DRIVER_RUNS, TEST_ERROR};
 
 use super::confirmation::compare_without_faults;
 use super::explorer::{Coverage, Explorer};
@@ -45,6 +46,19 @@ impl ServerRun {
     #[must_use]
     pub fn has_error_in_test(&self) -> bool {
         self.has_finding(CHECK_CRASHED) || self.has_finding(TEST_ERROR)
+    }
+
+    /// Returns whether it has no finding, although all its requests have failed. Faults would add
+    /// nothing to such a run.
+    #[must_use]
+    pub fn has_no_success(&self) -> bool {
+        let events = self.checked.history.events.iter();
+        let mut results =
+            events.filter(|event| event.process.is_client() && event.kind != Kind::Invoke);
+        !self.has_failed()
+            && !self.checked.goals.contains_key(DRIVER_RUNS)
+            && results.clone().next().is_some()
+            && results.all(|event| event.kind != Kind::Ok)
     }
 
     /// Returns whether this run has the same kind of violation as another.
@@ -94,7 +108,8 @@ impl ServerHunt {
             let begun = now();
             let run = executor.run(self.full_length_plan(executor, number), &[])?;
             let run = compare_without_faults(executor, run)?;
-            let is_last = self.ends_search(&run);
+            let is_trial = number == limits.runs.start;
+            let is_last = self.ends_search(&run) || is_trial && run.has_no_success();
             let mut result = SearchedRun::new(number, run);
             if stop.load(Ordering::Relaxed) {
                 // An interrupted run may not have reached its check, so it has not held.

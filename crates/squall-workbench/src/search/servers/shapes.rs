@@ -86,6 +86,22 @@ impl<'h> Episode<'h> {
         self.restarts_at_end = true;
     }
 
+    /// Sends requests so closely together that they overlap even in a fast handler. `turn` counts
+    /// the hunt's earlier bursts of this kind.
+    pub(super) fn dense_burst(&mut self, turn: u64) {
+        /// The factors of the usual rate. A gentler load leaves time for background work.
+        const SPEEDS: [u64; 3] = [100, 10, 30];
+        const REQUESTS: u64 = 100;
+        let speed = SPEEDS[usize::try_from(turn).unwrap_or(0) % SPEEDS.len()];
+        self.set_load(speed, 1);
+        self.enable(Variation::ThreadDelays);
+        self.enable(Variation::Jitter);
+
+        // The clients wait for their responses, so the slots limit the load, and not the time.
+        self.plan.ops.from = self.plan.ops.to.saturating_sub(REQUESTS);
+        self.now_us += self.load.time_for(REQUESTS).clamp(1_000 * MS, 2 * FAILOVER_US);
+    }
+
     /// Adds a fault in the shape that most often exposes a bug: a crash of all nodes, or an outage
     /// of the leader or of a dependency that outlasts a failover.
     pub(super) fn opening_fault(&mut self, name: &str) {

@@ -28,6 +28,8 @@ pub enum Strategy {
     Survey,
     /// Calls are held after a read or between two writes, while other requests or faults intervene.
     Conflict,
+    /// Many concurrent requests without a fault, in a later run. It needs `fail_on_errors`.
+    Burst,
 }
 
 /// A strategy, and the runs to which it is limited.
@@ -90,6 +92,7 @@ impl Strategy {
             Self::FullLength => "full-length",
             Self::Survey => "survey",
             Self::Conflict => "conflict",
+            Self::Burst => "burst",
         }
     }
 

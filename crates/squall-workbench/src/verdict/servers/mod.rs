@@ -1,5 +1,6 @@
 //! The additional checks for real servers, without which a run could be `held` by mistake.
 
+mod application_errors;
 mod drivers;
 mod own_check;
 
@@ -16,6 +17,7 @@ use squall_world::real::{
 };
 use squall_world::{EventPlan, Plan};
 
+pub(crate) use self::application_errors::SERVER_ERROR;
 use crate::plan::knobs::Knobs;
 use crate::plan::workloads::{Machine, Workload};
 use crate::run::clients::is_read_only;
@@ -37,7 +39,7 @@ static LOST_PROBE: Class = Class::new(
     "look for a shard that has lost its data, or that discards writes",
 );
 
-/// The anomalies that mean only that something did not happen in time.
+/// The anomalies that may mean only that something did not happen in time.
 const TIMEOUT_ANOMALIES: &[&str] = &[
     "no-answer",
     "no-progress",
@@ -50,6 +52,8 @@ const TIMEOUT_ANOMALIES: &[&str] = &[
     "not-converged",
     "diverged",
     "unseen",
+    // A server may respond with 5xx when a timeout of its own expires.
+    "server-error",
 ];
 
 /// Returns the only outcome of a run with `--keep-ports`, or `None` for any other run. The effects
@@ -91,8 +95,10 @@ pub(crate) fn check_guarantees(
     run: &RunRecord,
 ) -> Vec<(&'static str, Outcome)> {
     let found = |code| run.findings.iter().find(|it| it.0.code == code).map(|it| it.0.what.clone());
-    let mut promises = Vec::from_iter(own_check::guarantee(knobs, run));
+    let errors = application_errors::guarantee(plan, knobs, run);
+    let mut promises = Vec::from_iter(own_check::guarantee(knobs, run, errors.is_some()));
     promises.extend(drivers::guarantee(run));
+    promises.extend(errors);
     if run.history.is_complete() {
         let how = "find the cause in node-logs, or allow more time with --recovery";
         let reason =

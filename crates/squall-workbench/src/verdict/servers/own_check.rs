@@ -5,7 +5,7 @@ use squall_collections::SortedSet;
 use squall_history::{History, Operation};
 use squall_world::real::{
     ASSERTIONS, CHECK_CRASHED, CHECK_FAILED, CHECK_RUNS, CHECK_UNSETTLED, DRIVER_RUNS,
-    NEVER_FINISHES, NEVER_RECOVERS,
+    NEVER_FINISHES, NEVER_RECOVERS, RESPONSES_BEFORE_FAULTS,
 };
 
 use super::outcome_from_reason;
@@ -20,8 +20,13 @@ const SHOWN_MAX: usize = 6;
 
 static FAILED_CHECK: Class =
     Class::new("failed-check", 5, "The cluster file's check has found a violation.", "");
-static STUCK_WORK: Class =
-    Class::new("never-finishes", 5, "Work is still open long after the last fault.", "");
+static STUCK_WORK: Class = Class::new(
+    "never-finishes",
+    5,
+    "Work was still open when squall stopped waiting. If it may take longer, give --recovery a \
+     longer time, such as 5h.",
+    "",
+);
 static NO_RECOVERY: Class = Class::new(
     "never-recovers",
     5,
@@ -29,20 +34,28 @@ static NO_RECOVERY: Class = Class::new(
     "",
 );
 
-/// Returns the guarantee of the check. Operations without a check are judged by assertions.
-pub(super) fn guarantee(knobs: &Knobs, run: &RunRecord) -> Option<(&'static str, Outcome)> {
+/// Returns the guarantee of the check. Operations without a check are judged by assertions, unless
+/// drivers or the application's errors judge them.
+pub(super) fn guarantee(
+    knobs: &Knobs,
+    run: &RunRecord,
+    judges_errors: bool,
+) -> Option<(&'static str, Outcome)> {
     let found = |code| run.findings.iter().map(|(it, _)| it).find(|it| it.code == code);
     let Some(&attempts) = run.goals.get(CHECK_RUNS) else {
         let verdict = match (found("always"), run.goals.contains_key(ASSERTIONS)) {
             _ if knobs.operations.is_empty() => return None,
             (Some(_), _) => Verdict::Broken,
             (None, true) => Verdict::Held,
-            (None, false) if run.goals.contains_key(DRIVER_RUNS) => return None,
+            (None, false) if judges_errors || run.goals.contains_key(DRIVER_RUNS) => return None,
             (None, false) => Verdict::NotExercised,
         };
         let text = "the file has no check, and no always assertion was reported".to_owned();
-        let reason =
-            (verdict == Verdict::NotExercised).then_some((text, "add check = \"COMMAND\""));
+        let how = match run.goals.contains_key(RESPONSES_BEFORE_FAULTS) {
+            true => "let some requests precede the first fault, or add check = \"COMMAND\"",
+            false => "add check = \"COMMAND\", or fail_on_errors = true",
+        };
+        let reason = (verdict == Verdict::NotExercised).then_some((text, how));
         return Some((ASSERTIONS_HOLD, Outcome { verdict, ..outcome_from_reason(reason) }));
     };
     let classes = [
