@@ -31,6 +31,7 @@ use crate::minimal_plan::MinimalPlan;
 use crate::platform::{self, CommandPlan, log_system_calls};
 use crate::runs::{self, SavedRun};
 use crate::story;
+use crate::test::server_report::compare_errors;
 use crate::test::{
     LogOptions, ReportData, RunDetail, check_nodes_fit_in_memory, execute_plan, find_program, now,
     report, run_dir_name, run_in_virtual_time,
@@ -331,7 +332,8 @@ fn replay_and_compare(
     let run = match dir.zip(before).filter(|_| is_saved) {
         Some((dir, before)) if plan.has_servers() && !story::has_lines(dir) => {
             let begun = now();
-            let report = platform::add_source_lines(plan, dir, &before.hash)?;
+            let mut report = platform::add_source_lines(plan, dir, &before.hash)?;
+            compare_errors(plan, &mut report);
             (check_run(plan, report), now().saturating_sub(begun), None)
         }
         Some(_) => replay_without_saving(plan)?,
@@ -386,7 +388,8 @@ fn have_built_in_nodes_changed(
 /// Replays an already saved virtual-time run without saving it again.
 fn replay_without_saving(plan: &Arc<Plan>) -> Result<ReplayedRun, Failure> {
     let begun = now();
-    let report = run_in_virtual_time(plan, None)?;
+    let mut report = run_in_virtual_time(plan, None)?;
+    compare_errors(plan, &mut report);
     let checked = check_run(plan, report);
     Ok((checked, now().saturating_sub(begun), None))
 }
@@ -397,7 +400,8 @@ pub(crate) fn run_and_save(plan: &Arc<Plan>, store: &str) -> Result<ReplayedRun,
     // Validate first, so that an invalid plan leaves no directory behind.
     squall_workbench::check_plan(plan)?;
     let saved = Store::new(store).create_run(&plan.workload, &run_dir_name())?;
-    let options = LogOptions { detail: RunDetail::WithLines, ..LogOptions::default() };
+    let options =
+        LogOptions { detail: RunDetail::WithLines, compares_errors: true, ..LogOptions::default() };
     let (checked, wall) =
         execute_plan(&mut Arc::clone(plan), &saved, options).inspect_err(|_| saved.abandon())?;
     Ok((checked, wall, Some(saved)))

@@ -153,8 +153,8 @@ fn follow_servers(
     checked: &CheckedRun,
     dir: &Path,
 ) -> Option<Result<EventSequence, RecordingError>> {
-    let is_about_traffic =
-        checked.findings.iter().any(|(finding, _)| TRAFFIC_CODES.contains(&finding.code));
+    let is_about_traffic = checked.has_failed_with_error()
+        || checked.findings.iter().any(|(finding, _)| TRAFFIC_CODES.contains(&finding.code));
     let is_wanted = plan.has_servers()
         && !is_about_traffic
         && record::is_debuggable(plan, checked.word.as_str());

@@ -153,7 +153,11 @@ pub(crate) fn run_and_update_plan(
 ) -> Result<(SavedRunDir, CheckedRun), Failure> {
     let saved = Store::new(&request.test.store).create_run(&plan.workload, &run_dir_name())?;
     // A hunt saves only the runs that have not passed.
-    let options = LogOptions { detail: RunDetail::WithLines, ..request.test.log_options };
+    let options = LogOptions {
+        detail: RunDetail::WithLines,
+        compares_errors: true,
+        ..request.test.log_options
+    };
     let performed = execute_plan(plan, &saved, options);
     let (checked, _) = performed.inspect_err(|_| saved.abandon())?;
     Ok((saved, checked))

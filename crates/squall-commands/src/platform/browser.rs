@@ -68,6 +68,7 @@ unsupported! {
     run_command(&str, &TestArgs, Option<&HuntArgs>, Option<JunitReport>) -> u8;
     run_counter_demo(&DemoArgs) -> u8;
     run_servers(&mut Arc<Plan>, Trace, &SavedRunDir, LogOptions) -> (Report, Option<Infallible>);
+    run_servers_unsaved(Plan) -> Report;
     serve_demos(BTreeMap<String, String>, String) -> String;
     simulate_servers(&mut Arc<Plan>, Trace, Option<&Path>) -> Report;
     start_live_run(Plan, PathBuf, bool) -> Box<dyn RunSource>;

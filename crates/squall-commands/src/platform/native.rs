@@ -77,6 +77,21 @@ pub(crate) fn run_servers(
     Ok((report, None))
 }
 
+/// Runs a plan on its servers, and discards their logs.
+pub(crate) fn run_servers_unsaved(plan: Plan) -> Result<Report, Failure> {
+    let mut plan = Arc::new(plan);
+    if plan.clock == ClockKind::Virtual {
+        return simulation::run(&mut plan, None, None);
+    }
+
+    let scratch = simulation::Scratch::shared()?;
+    let logs = tempfile::TempDir::new_in(scratch.path())?;
+    let (world, servers) = crate::servers::start(&mut plan, logs.path())?;
+    let mut report = run_world(world, &plan, None);
+    servers.finish(&mut report);
+    Ok(report)
+}
+
 /// Describes the servers and their back end, for the first line of a report.
 pub(crate) fn describe_servers(plan: &Plan) -> Option<String> {
     let knob = ClusterKnob::from_plan(plan)?;

@@ -278,7 +278,7 @@ impl Cluster {
             shims.add_to(&mut plan);
         }
         plan.knobs.insert(CLUSTER.to_owned(), json!(self.knob));
-        plan.knobs.insert(squall_servers::REVISION_KNOB.to_owned(), json!(2));
+        plan.knobs.insert(squall_servers::REVISION_KNOB.to_owned(), json!(3));
         plan.knobs.extend(self.warm_up_ms.get().map(|ms| (WARM_UP_KNOB.to_owned(), json!(ms))));
         self.hunt.custom_faults.fill_in_events(&mut plan, &self.hunt.faults);
         self.hunt.exemptions.apply(&mut plan);
@@ -429,6 +429,8 @@ fn parse_with_file_defaults(
     hunt.has_operations = !file.operations().is_empty();
     hunt.has_drivers = file.has_drivers();
     hunt.has_check = file.has_check();
+    hunt.fails_on_errors =
+        file.settings.get(FAIL_ON_ERRORS_KNOB).is_some_and(|entry| entry.flag() == Ok(true));
     hunt.first_commands = file.first_commands();
     Ok((settings, hunt))
 }

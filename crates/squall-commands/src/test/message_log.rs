@@ -19,6 +19,8 @@ pub(crate) struct LogOptions {
     pub(crate) received: bool,
     /// Copy the files that the check of simulated servers writes to their real paths.
     pub(crate) delivers_reports: bool,
+    /// If an application has errors, send the requests again one at a time.
+    pub(crate) compares_errors: bool,
     pub(crate) detail: RunDetail,
 }
 

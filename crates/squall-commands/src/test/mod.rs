@@ -189,7 +189,8 @@ fn run_seed(
         print_stdout(&report::json_start_line(&plan))?;
     }
     let is_only = request.seeds.is_none() && request.test_count == 1;
-    let options = LogOptions { delivers_reports: is_only, ..request.log_options };
+    let options =
+        LogOptions { delivers_reports: is_only, compares_errors: true, ..request.log_options };
     let progress = platform::show_progress(request, "running");
     let (checked, wall_time) = execute_plan(&mut plan, &run_dir, options)
         .map_err(|failure| unready::clean_up(failure, &plan, &run_dir, &request.store))?;
@@ -265,7 +266,10 @@ pub(crate) fn execute_plan(
     let trace = Some(MessageLogger::wrap(run_dir.create_trace()?, loud));
     let mut files_read = None;
     let report = if plan.has_servers() {
-        let (report, files) = platform::run_servers(plan, trace, run_dir, loud)?;
+        let (mut report, files) = platform::run_servers(plan, trace, run_dir, loud)?;
+        if loud.compares_errors {
+            server_report::compare_errors(plan, &mut report);
+        }
         files_read = files.filter(|_| !stop::is_requested());
         run_dir.write_plan(plan)?;
         report

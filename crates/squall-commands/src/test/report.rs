@@ -14,7 +14,7 @@ use squall_workbench::{
     is_fault_inapplicable, metric_value,
 };
 use squall_world::faults::Fault;
-use squall_world::real::{CHECK_RUNS, is_reserved_mark};
+use squall_world::real::{APPLICATION_ERROR, CHECK_RUNS, FAIL_ON_ERRORS_KNOB, is_reserved_mark};
 use squall_world::{ClockKind, End, Finding, Plan};
 
 use super::next_steps::format_next_steps;
@@ -133,6 +133,7 @@ fn format_report_body(data: &ReportData<'_>, last: &str) -> String {
             false => render_violation(outcome, (data.checked, data.minimal_plan), paint, &mut text),
         }
     }
+    servers::write_violation_details(data.checked, &mut text);
     text.push_str(&crate::story::format(data.plan, data.checked, data.dir));
     write_guarantees(data, paint, &mut text);
     if !is_cause {
@@ -150,7 +151,8 @@ fn format_report_body(data: &ReportData<'_>, last: &str) -> String {
 /// Returns whether a node has a bug that its clients may not notice, such as a handler that fails
 /// or never responds.
 pub(super) fn has_node_bug(checked: &CheckedRun) -> bool {
-    checked.findings.iter().any(|(finding, _)| ["SQ12", "SQ14", "SQ16"].contains(&finding.code))
+    const CODES: [&str; 4] = ["SQ12", "SQ14", "SQ16", APPLICATION_ERROR];
+    checked.findings.iter().any(|(finding, _)| CODES.contains(&finding.code))
 }
 
 /// Explains why a run did not pass, without advice, for callers that add their own.
@@ -190,6 +192,7 @@ pub(crate) fn format_violation(data: &ReportData<'_>) -> String {
     for (_, outcome) in data.checked.promises.iter().filter(|(_, it)| has_anomalies(it)) {
         render_finding(outcome, data.checked, paint, &mut text);
     }
+    servers::write_violation_details(data.checked, &mut text);
     if text.is_empty() {
         write_guarantees(data, paint, &mut text);
     }
@@ -382,7 +385,7 @@ fn write_findings(data: &ReportData<'_>, paint: Painter, out: &mut String) {
         |a: &Finding, b: &Finding| (a.code, &a.what, &a.help) == (b.code, &b.what, &b.help);
     let is_new = |(at, (finding, _)): &(usize, &(Finding, u64))| {
         !findings[..*at].iter().any(|(other, _)| is_same(other, finding))
-            && !servers::is_shown_as_anomaly(finding)
+            && !servers::is_shown_as_anomaly(finding, data.checked)
     };
     let different: Vec<_> = findings.iter().enumerate().filter(is_new).collect();
     // A failed assertion on servers may be a known one, which must not hide the others.
@@ -393,6 +396,12 @@ fn write_findings(data: &ReportData<'_>, paint: Painter, out: &mut String) {
         same.sort_by_key(|(it, _)| (it.node.len(), it.node.as_str()));
         let [(first, count), others @ ..] = &same[..] else { continue };
         write_finding(first, &format_occurrences(first, *count, findings), paint, out);
+        if first.code == APPLICATION_ERROR {
+            servers::write_warning_details(data.checked, first, out);
+            if !data.plan.has_flag(FAIL_ON_ERRORS_KNOB) {
+                write_paragraph(6, &servers::SETTING_ADVICE.replace('\u{a0}', " "), out);
+            }
+        }
         let nodes: Vec<_> = others.iter().map(|(other, _)| other.node.as_str()).collect();
         if !nodes.is_empty() {
             write_paragraph(6, &format!("also on {}", nodes.join(", ")), out);
@@ -451,6 +460,7 @@ fn write_finding(finding: &Finding, times: &str, paint: Painter, out: &mut Strin
         Some(column) => write_line_with_caret(&finding.raw, column, out),
         // The raw text of an assertion is its name, which has just been shown.
         None if finding.is_assertion() && finding.what.contains(&finding.raw) => {}
+        None if finding.code == APPLICATION_ERROR => {}
         None => {
             for line in finding.raw.lines().take(12) {
                 out.push_str(&format!("      {}\n", line_excerpt(&strip_colors(line), 0)));
@@ -681,7 +691,7 @@ pub(crate) fn format_json_output(data: &ReportData<'_>) -> (String, serde_json::
         .collect();
     let results: serde_json::Value =
         serde_json::from_str(&checked.results.to_json()).unwrap_or_default();
-    let line = json!({
+    let mut line = json!({
         "v": 1, "type": "verdict", "verb": subcommand, "verdict": checked.word.as_str(),
         "exit": exit, "workload": plan.workload, "seed": format!("0x{:x}", plan.seed),
         "hash": format!("{:016x}", checked.hash), "promises": promises, "asserts": asserts,
@@ -691,6 +701,9 @@ pub(crate) fn format_json_output(data: &ReportData<'_>) -> (String, serde_json::
             "run": dir, "trace": dir.join("trace.jsonl"),
         })),
     });
+    if plan.has_servers() {
+        line["errors"] = servers::errors_to_json(checked);
+    }
     (out, line)
 }
 

@@ -21,7 +21,8 @@ pub(super) fn clean_up(
     run_dir: &SavedRunDir,
     store: &Path,
 ) -> Failure {
-    if failure.cause() == Cause::NotReady && plan.clock == ClockKind::Wall {
+    if matches!(failure.cause(), Cause::NotReady | Cause::Rejected) && plan.clock == ClockKind::Wall
+    {
         let dir = run_dir.path.display();
         print_stderr(&format!("squall: the plan and the servers' logs are saved in {dir}"));
         return failure;

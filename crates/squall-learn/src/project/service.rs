@@ -166,7 +166,7 @@ impl Service {
             }
             skipped.layer_reason =
                 skipped.layer_reason.take().or_else(|| self.engine.take_layer_reason());
-            hide_missed_init(&mut decisive);
+            hide_irrelevant_findings(&mut decisive);
             if decisive.judged.word != RunVerdict::Held
                 || index + 1 == runs.len()
                 || stop::is_requested()
@@ -249,7 +249,7 @@ impl Service {
                 // The line of the generated file would look like the place of the error.
                 let text = failure.text().strip_prefix(file).and_then(|it| it.split_once(": "));
                 let why = text.map_or(failure.text(), |(_, why)| why).to_owned();
-                let is_running = failure.cause() == Cause::NotReady;
+                let is_running = matches!(failure.cause(), Cause::NotReady | Cause::Rejected);
                 Ok(Err(StartFailure { why, is_running, is_missing: false }))
             }
             result => result.map(Ok),
@@ -274,7 +274,7 @@ impl Service {
             match search_for_violation(&words)? {
                 Search::Complete(finding) => {
                     let mut finding = finding.map(|run| *run);
-                    finding.iter_mut().for_each(hide_missed_init);
+                    finding.iter_mut().for_each(hide_irrelevant_findings);
                     return Ok(Ok(finding));
                 }
                 Search::Inconclusive(why) => return Ok(Err(why)),
@@ -337,9 +337,11 @@ impl Service {
     }
 }
 
-/// A server that has exited also misses `init`, which only lessons' nodes know about.
-fn hide_missed_init(run: &mut DecidingRun) {
-    run.judged.findings.retain(|(finding, _)| finding.code != "SQ03");
+/// A server that has exited also misses `init`, which only lessons' nodes know about. A
+/// lesson's report also has its own warning about exceptions.
+fn hide_irrelevant_findings(run: &mut DecidingRun) {
+    let hidden = ["SQ03", squall_world::real::APPLICATION_ERROR];
+    run.judged.findings.retain(|(finding, _)| !hidden.contains(&finding.code));
 }
 
 /// Returns the `faults` key of a cluster file, unless there are none.

@@ -7,10 +7,13 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 use squall_history::trace::{Kind, Line};
-use squall_history::{shorten, wrap_text};
+use squall_history::{shorten, strip_colors, wrap_text};
 use squall_terminal::out::{COLUMNS, escape_for_display, format_thousands};
 use squall_terminal::secrets::mask_values;
 use squall_workbench::{RunVerdict, is_regular_result, workloads};
+use squall_world::Plan;
+use squall_world::exception::stack_traces::{StackTraceScanner, is_heading};
+use squall_world::real::CLUSTER;
 
 use crate::test::report::{MARGIN, ReportData};
 
@@ -20,6 +23,8 @@ const QUOTES_MAX: usize = 3;
 const QUOTE_CHARS_MAX: usize = 200;
 /// The words that mark an error in a log, from the most to the least severe.
 const ERROR_KEYWORDS: [&str; 6] = ["panic", "fatal", "corrupt", "exception", "error", "[err]"];
+/// The position of a stack trace among those words.
+const EXCEPTION_RANK: usize = 3;
 /// The labels of lines that are harmless even if they mention an error.
 const HARMLESS_LABELS: [&str; 4] = ["[inf]", "[info]", "level=info", "\"level\":\"info\""];
 
@@ -28,7 +33,9 @@ pub(crate) fn error_rows(report: &ReportData<'_>) -> Vec<(&'static str, String)>
     if !report.plan.has_servers() || report.checked.word == RunVerdict::Held {
         return Vec::new();
     }
-    let logged = report.dir.map(|dir| logged_errors(&dir.join("trace.jsonl"))).unwrap_or_default();
+    let project = project_dir(report.plan);
+    let logged = report.dir.map(|dir| logged_errors(&dir.join("trace.jsonl"), &project));
+    let logged = logged.unwrap_or_default();
     let section = |(name, quotes): (&'static str, Vec<String>)| {
         let lines = |quote: &String| wrap_text(&escape_for_display(quote), COLUMNS - MARGIN, "  ");
         let lines: Vec<_> = quotes.iter().take(QUOTES_MAX).flat_map(lines).collect();
@@ -42,6 +49,13 @@ pub(crate) fn error_rows(report: &ReportData<'_>) -> Vec<(&'static str, String)>
     output.truncate(if output.len() > 1 { QUOTES_MAX } else { 0 });
     let sections = [("check", output), ("errors", client_errors(report)), ("logged", logged)];
     sections.into_iter().flat_map(section).collect()
+}
+
+/// Returns the directory of a plan's cluster file, as the servers' stack traces spell it.
+pub(crate) fn project_dir(plan: &Plan) -> String {
+    let file = plan.knobs.get(CLUSTER).and_then(|cluster| cluster["file"].as_str());
+    let dir = Path::new(file.unwrap_or_default()).with_file_name("");
+    dir.canonicalize().unwrap_or(dir).to_string_lossy().into_owned()
 }
 
 /// Returns a text without its numbers, so that errors that differ only in those count as one.
@@ -72,34 +86,59 @@ fn client_errors(ReportData { plan, checked, .. }: &ReportData<'_>) -> Vec<Strin
     let mut groups: Vec<_> = groups.into_values().collect();
     groups.sort_by_key(|(_, count, _)| Reverse(*count));
     let quote = |(text, count, nodes): (&str, u64, BTreeSet<&str>)| {
+        let text = Vec::from_iter(text.split_whitespace()).join(" ");
         format!("{} from {}: {text}", format_thousands(count), Vec::from_iter(nodes).join(", "))
     };
     groups.into_iter().map(quote).collect()
 }
 
-/// Returns the log lines in a trace that look like errors, starting with the most severe.
-fn logged_errors(trace: &Path) -> Vec<String> {
+/// Returns the exceptions in a trace's log lines, and the other lines that look like errors,
+/// starting with the most severe.
+fn logged_errors(trace: &Path, project: &str) -> Vec<String> {
     let lines = File::open(trace).into_iter().flat_map(|file| BufReader::new(file).lines());
-    let (mut begun_ns, mut found) = (0, BTreeMap::new());
-    let is_relevant =
-        |text: &String| ["\"k\":\"line\"", "\"k\":\"phase\""].iter().any(|it| text.contains(it));
+    let is_relevant = |text: &String| {
+        ["\"k\":\"line\"", "\"k\":\"phase\""].iter().any(|kind| text.contains(kind))
+    };
+    let mut begun_ns = 0;
+    let mut scanners: BTreeMap<String, StackTraceScanner> = BTreeMap::new();
+    let mut quotes = Vec::new();
     for text in lines.map_while(Result::ok).filter(is_relevant) {
         let Ok(line) = serde_json::from_str::<Line<'_>>(&text) else { continue };
-        let message = line.text.as_deref().filter(|_| line.code.is_none()).unwrap_or_default();
-        let lower = message.to_lowercase();
         if line.k == Kind::Phase && line.name.as_deref() == Some("main") {
             begun_ns = line.t;
-        } else if let Some(rank) = ERROR_KEYWORDS.iter().position(|word| lower.contains(word))
+        }
+
+        let message = line.text.as_deref().filter(|_| line.code.is_none()).unwrap_or_default();
+        let ms = line.t.saturating_sub(begun_ns) / 1_000_000;
+        let node = String::from(&*line.a);
+        let scanner =
+            scanners.entry(node.clone()).or_insert_with(|| StackTraceScanner::new(project));
+        let lower = message.to_lowercase();
+        if !scanner.scan_line(message, ms)
+            && !is_heading(message)
+            && let Some(rank) = ERROR_KEYWORDS.iter().position(|word| lower.contains(word))
             && !HARMLESS_LABELS.iter().any(|label| lower.contains(label))
         {
-            let ms = line.t.saturating_sub(begun_ns) / 1_000_000;
-            let message = squall_history::strip_colors(message);
-            let message = shorten(mask_values(message.trim()).into_owned(), QUOTE_CHARS_MAX);
-            let quote = format!("{} at {}.{} s: {message}", line.a, ms / 1_000, ms / 100 % 10);
-            found.entry(strip_numbers(&message)).or_insert((rank, ms, quote));
+            quotes.push((rank, ms, node, strip_colors(message).trim().to_owned()));
         }
     }
-    let mut found: Vec<_> = found.into_values().collect();
-    found.sort();
-    found.into_iter().map(|(.., quote)| quote).collect()
+
+    // An exception replaces the line with its message, which may precede its frames.
+    for (node, scanner) in &scanners {
+        let messages = BTreeSet::from_iter(scanner.traces().iter().map(|trace| &trace.message));
+        quotes.retain(|(.., text)| !messages.contains(text));
+        let traces = scanner.traces().iter();
+        quotes.extend(
+            traces.map(|trace| (EXCEPTION_RANK, trace.time_ms, node.clone(), trace.describe())),
+        );
+    }
+
+    quotes.sort();
+    let mut seen = BTreeSet::new();
+    quotes.retain(|(.., text)| seen.insert(strip_numbers(text)));
+    let quote = |(_, ms, node, text): (usize, u64, String, String)| {
+        let text = shorten(mask_values(&text).into_owned(), QUOTE_CHARS_MAX);
+        format!("{node} at {}.{} s: {text}", ms / 1_000, ms / 100 % 10)
+    };
+    quotes.into_iter().map(quote).collect()
 }

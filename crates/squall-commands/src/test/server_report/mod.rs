@@ -1,5 +1,6 @@
 //! The parts of a report that concern real servers.
 
+mod application_errors;
 mod errors;
 
 use std::collections::BTreeMap;
@@ -10,19 +11,24 @@ use squall_workbench::{CheckedRun, POWER, RunVerdict, explain_idle_fault, fault_
 use squall_workload::operations::OPERATIONS;
 use squall_world::faults::{Fault, FaultAction};
 use squall_world::real::{
-    AFFECTED, CHECK_FAILED, FOLLOWERS_KNOB, NEVER_FINISHES, NEVER_RECOVERS, PACKETS, PROBE_LOST,
-    RESTARTS, SKIPPED_TESTS, STALL_MS,
+    AFFECTED, APPLICATION_ERROR, CHECK_FAILED, FOLLOWERS_KNOB, NEVER_FINISHES, NEVER_RECOVERS,
+    PACKETS, PROBE_LOST, RESTARTS, SKIPPED_TESTS, STALL_MS,
 };
 use squall_world::{End, Finding, Plan, node_id};
 
-pub(crate) use self::errors::error_rows as errors;
+pub(crate) use self::application_errors::{
+    SETTING_ADVICE, compare_errors, errors_to_json, write_violation_details, write_warning_details,
+};
+pub(crate) use self::errors::{error_rows as errors, project_dir};
 
 /// Many servers take this long to declare a peer dead by default, in µs.
 const TYPICAL_TIMEOUT_US: u64 = 10_000_000;
 
 /// Returns whether a report shows a finding as the anomaly of a guarantee instead.
-pub(crate) fn is_shown_as_anomaly(finding: &Finding) -> bool {
-    is_from_check(finding) || finding.code == PROBE_LOST
+pub(crate) fn is_shown_as_anomaly(finding: &Finding, checked: &CheckedRun) -> bool {
+    is_from_check(finding)
+        || finding.code == PROBE_LOST
+        || finding.code == APPLICATION_ERROR && checked.has_error_violation()
 }
 
 fn is_from_check(finding: &Finding) -> bool {

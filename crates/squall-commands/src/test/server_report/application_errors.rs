@@ -1,0 +1,64 @@
+//! Explains an application's errors without faults, which are violations or only warnings.
+
+use serde_json::{Value, json};
+use squall_terminal::out::{escape_for_display, write_paragraph};
+use squall_terminal::stop;
+use squall_workbench::CheckedRun;
+use squall_workbench::server_hunt::OneAtATime;
+use squall_world::{Finding, Plan, Report};
+
+use crate::platform::run_servers_unsaved;
+
+/// Maximum number of errors that are listed below the first one.
+const OTHERS_MAX: usize = 4;
+
+/// The advice for a cluster file whose errors are only warnings.
+pub(crate) const SETTING_ADVICE: &str =
+    "to make such errors violations, set fail_on_errors\u{a0}=\u{a0}true in the cluster file";
+
+/// If a run has errors, sends its requests again one at a time, and adds the result to its report.
+pub(crate) fn compare_errors(plan: &Plan, report: &mut Report) {
+    // The report is complete without the comparison, so a failure of that run is ignored.
+    if !stop::is_requested()
+        && let Some(sequential) = OneAtATime::plan(plan, report)
+        && let Ok(comparison) = run_servers_unsaved(sequential)
+    {
+        OneAtATime::record(report, &comparison);
+    }
+}
+
+/// Appends the rest of a warning about an error.
+pub(crate) fn write_warning_details(checked: &CheckedRun, error: &Finding, out: &mut String) {
+    if let Some(result) = OneAtATime::of(checked, error) {
+        write_paragraph(6, result.describe(), out);
+    }
+}
+
+/// Appends what the anomaly of a run's first error lacks, and then the other errors.
+pub(crate) fn write_violation_details(checked: &CheckedRun, out: &mut String) {
+    let mut errors = checked.application_errors().filter(|_| checked.has_error_violation());
+    let Some((first, _)) = errors.next() else { return };
+    if let Some(result) = OneAtATime::of(checked, first) {
+        let (initial, rest) = result.describe().split_at(1);
+        write_paragraph(2, &format!("{}{rest}.", initial.to_uppercase()), out);
+    }
+    write_paragraph(2, &format!("help: {}", escape_for_display(&first.help)), out);
+    out.push('\n');
+
+    for (error, _) in errors.take(OTHERS_MAX) {
+        write_paragraph(2, &format!("Also, {}", escape_for_display(&error.what)), out);
+        write_warning_details(checked, error, out);
+        out.push('\n');
+    }
+}
+
+/// Returns the list `errors` of `--json` output.
+pub(crate) fn errors_to_json(checked: &CheckedRun) -> Value {
+    let to_json = |(error, count): &(Finding, u64)| {
+        json!({
+            "name": error.raw, "what": error.what, "node": error.node, "count": count,
+            "one_at_a_time": OneAtATime::of(checked, error).map(OneAtATime::name),
+        })
+    };
+    checked.application_errors().map(to_json).collect()
+}
