@@ -19,6 +19,8 @@ pub(crate) enum Obstacle {
     Unsupported(Failure),
     /// A server has failed to start, or has crashed without any fault.
     ServerFailure(Failure),
+    /// An application is running, but responds with errors. It would do so in real time too.
+    Rejection(Failure),
     /// A program has exceeded a limit. In real time, nothing would stop it.
     OverLimit(Failure),
 }
@@ -28,15 +30,16 @@ impl From<Failure> for Obstacle {
         match failure.cause() {
             Cause::NotSimulated => Self::Unsupported(failure),
             Cause::OverLimit => Self::OverLimit(failure),
+            Cause::Rejected => Self::Rejection(failure),
             _ => Self::ServerFailure(failure),
         }
     }
 }
 
 impl Obstacle {
-    /// Returns whether it is safe to try real time instead.
+    /// Returns whether it is safe and useful to try real time instead.
     pub(crate) const fn allows_real_time(&self) -> bool {
-        !matches!(self, Self::OverLimit(_))
+        !matches!(self, Self::OverLimit(_) | Self::Rejection(_))
     }
 
     /// Saves a run of `plan`, if the obstacle is that its servers never become ready.
@@ -51,7 +54,10 @@ impl Obstacle {
     pub(crate) fn summary(&self) -> &str {
         match self {
             Self::Divergence => DIVERGENCE,
-            Self::Unsupported(it) | Self::ServerFailure(it) | Self::OverLimit(it) => it.summary(),
+            Self::Unsupported(it)
+            | Self::ServerFailure(it)
+            | Self::Rejection(it)
+            | Self::OverLimit(it) => it.summary(),
         }
     }
 
@@ -59,7 +65,10 @@ impl Obstacle {
     pub(crate) fn into_text(self) -> String {
         match self {
             Self::Divergence => DIVERGENCE.to_owned(),
-            Self::Unsupported(it) | Self::ServerFailure(it) | Self::OverLimit(it) => it.into_text(),
+            Self::Unsupported(it)
+            | Self::ServerFailure(it)
+            | Self::Rejection(it)
+            | Self::OverLimit(it) => it.into_text(),
         }
     }
 
@@ -69,10 +78,12 @@ impl Obstacle {
             Self::Divergence | Self::Unsupported(_) => impossible(&self.into_text()),
             Self::OverLimit(failure) => failure,
             // Most servers that fail to start would do so on any kernel.
-            Self::ServerFailure(failure) => Failure::environment(format!(
-                "{}\nto rule out the simulation as the cause, try --clock wall",
-                failure.text()
-            )),
+            Self::ServerFailure(failure) | Self::Rejection(failure) => {
+                Failure::environment(format!(
+                    "{}\nto rule out the simulation as the cause, try --clock wall",
+                    failure.text()
+                ))
+            }
         }
     }
 }

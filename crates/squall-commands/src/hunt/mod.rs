@@ -1,6 +1,7 @@
 //! The `squall hunt` command, which searches many short runs for a violation.
 
 pub(crate) mod distinct;
+pub(crate) mod evidence;
 pub(crate) mod finding;
 mod grading;
 mod model_gaps;

@@ -20,6 +20,7 @@ use squall_world::variations::Variation;
 use squall_world::{ClockKind, EventPlan, Plan};
 
 use super::distinct::FindingCounts;
+use super::evidence::{ErrorRun, FailedTrial};
 use super::finding::{FindingOrigin, ReproductionStats, RunSize, SavedFinding};
 use super::not_varied::NotVaried;
 use super::request::HuntRequest;
@@ -32,6 +33,7 @@ use crate::platform::{describe_engine, simulation_caveat};
 use crate::story;
 use crate::test::next_steps::format_next_steps;
 use crate::test::report::{self, MARGIN, ReportData};
+use crate::test::server_report::errors_to_json;
 use crate::test::{JunitReport, Shard};
 
 /// The subject and the extent of a hunt.
@@ -150,6 +152,9 @@ pub(crate) struct HuntOutcome {
     pub(crate) counts: FindingCounts,
     /// A saved run in which a handler raised an exception.
     pub(crate) exception_run: Option<PathBuf>,
+    pub(crate) error_run: Option<ErrorRun>,
+    /// The reason why the search ended at its start, if it did.
+    pub(crate) failed_trial: Option<FailedTrial>,
     /// A saved run in which a node never responded again.
     pub(crate) silent_run: Option<PathBuf>,
     /// The saved runs on real servers whose verdict is unknown, each with the reason.
@@ -174,6 +179,8 @@ impl HuntOutcome {
             later_findings: Vec::new(),
             counts: FindingCounts::default(),
             exception_run: None,
+            error_run: None,
+            failed_trial: None,
             silent_run: None,
             undecided: Vec::new(),
             has_unrepeated_failure: false,
@@ -252,7 +259,7 @@ impl HuntOutcome {
         schedules.extend(scope.asked.map(|count| ("asked".to_owned(), count)));
         let untried = self.untried_faults();
         let explained = untried.iter().filter(|(_, why)| !why.is_empty());
-        let fields = json!({
+        let mut fields = json!({
             "strategies": tally.strategies(), "skipped_tests": tally.skipped_tests,
             "schedules": schedules, "reactive": tally.reactive_runs, "node_counts": tally.sizes,
             "operations": tally.operations, "faults": tally.faults, "goals": tally.goals,
@@ -271,6 +278,13 @@ impl HuntOutcome {
             "runs": Vec::from_iter(self.findings().iter().map(|finding| &finding.dir)),
             "findings": scope.has_servers.then(|| self.counts.to_json(&self.findings())),
         });
+        if scope.has_servers {
+            let warned = self.error_run.as_ref().map(|run| &run.checked);
+            let checked = self.finding.as_ref().map(|finding| &finding.checked).or(warned);
+            fields["errors"] = checked.map_or_else(|| json!([]), errors_to_json);
+            fields["error_run"] = json!(self.error_run.as_ref().map(|run| &run.dir));
+            fields["failed_trial"] = json!(self.failed_trial.as_ref().map(FailedTrial::to_json));
+        }
         let verdict = scope.envelope().verdict_line(result, fields);
         String::from_iter(self.findings().into_iter().map(counterexample)) + &verdict
     }
@@ -280,6 +294,9 @@ impl HuntOutcome {
         let mark = match verdict {
             RunVerdict::Held if self.counts.accepted.values().any(|count| *count > 0) => {
                 paint.success("✓ only accepted findings")
+            }
+            RunVerdict::Held if self.error_run.is_some() => {
+                paint.warning("! no violation found, but errors")
             }
             RunVerdict::Held => paint.success("✓ no violation found"),
             _ => verdict.label(paint),
@@ -311,6 +328,11 @@ impl HuntOutcome {
         let paint = Painter::stdout();
         let scope = &self.scope;
         let mut out = self.headline(verdict) + "\n\n";
+        if let Some(trial) = &self.failed_trial {
+            trial.write_rows(&mut out);
+            return out + "\n";
+        }
+
         let findings = self.findings();
         for (number, finding) in (1..).zip(&findings) {
             if findings.len() > 1 {
@@ -357,6 +379,9 @@ impl HuntOutcome {
             }
             RunVerdict::Broken | RunVerdict::NodeError => out.push_str(closing_line(verdict)),
             _ if stop::is_requested() => out.push_str("The hunt was interrupted."),
+            _ if self.failed_trial.is_some() => {
+                out.push_str("The hunt has stopped: it can test nothing until a request succeeds.")
+            }
             RunVerdict::Unknown if !self.undecided.is_empty() => {
                 out.push_str("Some runs had no verdict, so they may hide lost data.");
             }
@@ -542,6 +567,9 @@ impl HuntOutcome {
         }
         if let Some(dir) = &self.exception_run {
             write_command_row("", &format!("see {}/node-logs/", shell_quote_path(dir)), out);
+        }
+        if let Some(run) = &self.error_run {
+            run.write_rows(out);
         }
         for (dir, why) in &self.undecided {
             write_row("unknown", &escape_for_display(why), out);

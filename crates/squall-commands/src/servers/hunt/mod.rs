@@ -4,6 +4,7 @@ mod library;
 mod progress;
 mod real_time;
 mod simulated;
+mod trial;
 
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};

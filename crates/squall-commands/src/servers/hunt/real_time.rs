@@ -13,7 +13,9 @@ use squall_workbench::{RunVerdict, SavedRunDir};
 use squall_world::Plan;
 
 use super::progress::Progress;
+use super::trial;
 use crate::hunt::distinct::FindingCounts;
+use crate::hunt::evidence::ErrorRun;
 use crate::hunt::finding::{self, FindingOrigin, ReproductionStats, RunSize, SavedFinding};
 use crate::hunt::report::{self, HuntOutcome, HuntScope};
 use crate::hunt::request::HuntRequest;
@@ -130,12 +132,18 @@ pub(super) fn search(request: &HuntRequest, hunt: &ServerHunt) -> Result<HuntOut
         executor.state().label = format!("run {}", result.summary.number + 2);
         let checked = &result.run.checked;
         executor.keep_only(&result.run);
-        if checked.word == RunVerdict::Unknown && !stop::is_requested() {
+        let has_warnings = !hunt.fails_on_errors && checked.application_errors().next().is_some();
+        if outcome.tally.runs == 1 && result.run.has_no_success() && !stop::is_requested() {
+            outcome.failed_trial = Some(trial::describe(&result.run, executor.keep_last().path));
+        } else if checked.word == RunVerdict::Unknown && !stop::is_requested() {
             // Such a run may hide lost data, so it is kept.
             let why = checked.explain_verdict().unwrap_or_default();
             outcome.undecided.push((executor.keep_last().path, why));
         } else if result.run.has_failed() && outcome.counts.add(hunt, &result.run) {
             found.push((result, executor.keep_last()));
+        } else if has_warnings && outcome.error_run.is_none() {
+            let dir = executor.keep_last().path;
+            outcome.error_run = Some(ErrorRun { dir, checked: result.run.checked });
         }
     })?;
 

@@ -14,8 +14,10 @@ use squall_workbench::{RunVerdict, write_results};
 use squall_world::{Plan, ProcessPool};
 
 use super::progress::Progress;
+use super::trial;
 use crate::hunt::ProgressLine;
 use crate::hunt::distinct::FindingCounts;
+use crate::hunt::evidence::ErrorRun;
 use crate::hunt::finding::{self, FindingOrigin, RunSize, SavedFinding, Shrinking};
 use crate::hunt::report::{self, HuntOutcome, HuntScope};
 use crate::hunt::request::HuntRequest;
@@ -47,24 +49,50 @@ pub(crate) fn search(
     if request.test.is_json {
         print_stdout(&report::json_start_line(&outcome.scope))?;
     }
+    outcome.counts = FindingCounts::new(hunt);
+
+    // A lesson explains failed requests in its own terms.
+    if simulator.has_failed_trial() && !hunt.is_brief && !stop::is_requested() {
+        // The trial run may have found that the servers need a longer warm-up.
+        let plan = hunt.empty_plan(&simulator, request.runs.start);
+        outcome.failed_trial = trial::confirm(request, plan)?;
+        if outcome.failed_trial.is_some() {
+            return Ok(Ok(outcome));
+        }
+    }
+
     // The report says so if the engine has no snapshots at all.
     let has_warned = first.knobs.contains_key(ENGINE_KNOB) || warn_about_boots(hunt, &simulator);
-    outcome.counts = FindingCounts::new(hunt);
-    let mut found = Vec::from_iter(recheck_saved_findings(request, &simulator));
+    search_after_trial(request, hunt, &simulator, outcome, has_warned)
+}
+
+/// `has_warned` says whether the user knows that the runs cannot use snapshots.
+fn search_after_trial(
+    request: &HuntRequest,
+    hunt: &ServerHunt,
+    simulator: &Simulator<'_>,
+    mut outcome: HuntOutcome,
+    has_warned: bool,
+) -> Result<Result<HuntOutcome, Obstacle>, Failure> {
+    let mut found = Vec::from_iter(recheck_saved_findings(request, simulator));
     found.retain(|(run, _)| outcome.counts.add(hunt, run));
     // A simulation pins its thread to one CPU, which the workers must not inherit.
     ProcessPool::unpin_thread();
     let mut undecided = Vec::new();
+    let mut with_errors = None;
     let mut early_end = None;
     let progress = Progress::start(request, "first run");
     let runs = if found.is_empty() || hunt.keeps_going { request.runs.clone() } else { 0..0 };
     let limits = Limits::new(runs, request.deadline(), request.test.jobs);
-    let searched = hunt.search(&simulator, &limits, stop::flag(), &mut |result| {
+    let searched = hunt.search(simulator, &limits, stop::flag(), &mut |result| {
         outcome.tally.add_server_run(&result);
         let (runs, details) = ProgressLine::describe(request, &outcome.tally);
         progress.set(runs, details);
         if result.run.has_error_in_test() && !found.is_empty() {
             early_end = result.run.checked.explain_verdict();
+        }
+        if !hunt.fails_on_errors && result.run.checked.application_errors().next().is_some() {
+            with_errors.get_or_insert_with(|| Arc::clone(&result.run.plan));
         }
         if result.run.has_failed() {
             if outcome.counts.add(hunt, &result.run) {
@@ -85,12 +113,12 @@ pub(crate) fn search(
     if let Some(why) = early_end {
         print_stderr(&format!("squall: the search ended early: {}", escape_for_display(&why)));
     } else if !has_warned {
-        warn_about_boots(hunt, &simulator);
+        warn_about_boots(hunt, simulator);
     }
     let has_failures = !found.is_empty();
     let mut saved = Vec::new();
     for (run, origin) in found {
-        match shrink_and_save(request, hunt, &simulator, run, origin)? {
+        match shrink_and_save(request, hunt, simulator, run, origin)? {
             Ok(finding) => saved.push(finding),
             Err(unrepeated) => {
                 outcome.counts.remove(saved.len());
@@ -102,6 +130,11 @@ pub(crate) fn search(
     if has_failures {
         outcome.set_findings(saved);
     } else {
+        if let Some(plan) = with_errors.filter(|_| !hunt.is_brief) {
+            let (saved, checked) =
+                stop::with_stop_deferred(|| finding::run_and_save(request, plan))?;
+            outcome.error_run = Some(ErrorRun { dir: saved.path, checked });
+        }
         save_undecided(request, undecided, &mut outcome)?;
     }
     Ok(Ok(outcome))

@@ -1,6 +1,7 @@
 //! Runs the plans of a hunt from snapshots, as far as the servers allow that.
 
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 use squall_servers::Snapshots;
@@ -24,6 +25,7 @@ pub(crate) struct Simulator<'r> {
     pub(crate) snapshots: Snapshots,
     /// Whether a second boot tests that runs repeat. A finding is always run again in any case.
     pub(crate) compares_boots: bool,
+    has_no_success: AtomicBool,
     _scratch: Arc<Scratch>,
 }
 
@@ -34,7 +36,13 @@ impl<'r> Simulator<'r> {
         if request.cluster.as_ref().is_some_and(|cluster| cluster.shims.is_some()) {
             snapshots.disable("the shims have no snapshots".to_owned());
         }
-        Ok(Self { request, snapshots, compares_boots: true, _scratch: scratch })
+        Ok(Self {
+            request,
+            snapshots,
+            compares_boots: true,
+            has_no_success: AtomicBool::new(false),
+            _scratch: scratch,
+        })
     }
 
     /// Like [`find_obstacle`](super::find_obstacle), but also tests the snapshots.
@@ -42,11 +50,17 @@ impl<'r> Simulator<'r> {
         find_obstacle_with(self.request.cluster.as_ref()?, plan, Some(self))
     }
 
+    /// Returns whether every request of the trial run has failed.
+    pub(crate) fn has_failed_trial(&self) -> bool {
+        self.has_no_success.load(Ordering::Relaxed)
+    }
+
     /// Takes and tests the first snapshot. Returns the runs that have booted the servers.
     pub(super) fn make_trial_runs(&self, plan: &Plan) -> Result<Vec<ServerRun>, Failure> {
         let begun = Instant::now();
         let mut runs = vec![self.run(plan.clone(), &[])?];
         let is_slow = begun.elapsed() > SLOW_BOOT;
+        self.has_no_success.store(runs[0].has_no_success(), Ordering::Relaxed);
         self.verify_branch(plan.clone(), runs[0].checked.hash);
         let has_snapshots = self.snapshots.branches() > 0 && self.snapshots.obstacle().is_none();
         if self.compares_boots && !(is_slow && has_snapshots) {
