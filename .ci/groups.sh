@@ -20,7 +20,7 @@ background node-recorder python-recorder origins macos-overlays
 # ---- the tests and crates ----
 
 group slow-tests
-tools node clients strace test-programs
+tools node clients postgres strace test-programs
 builds test-build
 steps ignored-tests:{sweeps,others} thorough more-rounds
 
@@ -56,7 +56,7 @@ steps_for_versions go
 # ---- the test bench ----
 
 group servers
-tools node clients nginx test-programs
+tools node clients nginx postgres test-programs
 builds test-build
 steps ignored-tests:servers server-shims debuggers
 background compose-files more-origins
@@ -67,7 +67,7 @@ builds release-build
 steps planted-bugs:{plans,twins} own-hunts third-party-nodes
 
 group real-programs
-tools node go clients servers
+tools node go clients postgres servers
 builds release-build
 steps servers:{examples,matrix} flaky-tests:{hunt,classes} release
 
@@ -118,27 +118,27 @@ steps containers devcontainer packages ray
 
 group site-python
 tools node browser
-builds site-build
+builds dev-build site-build
 steps site:{python,runtimes} site-style
 
 group site-typescript
 tools node browser
-builds site-build
+builds dev-build site-build
 steps site:{typescript,page,offline,install,manual}
 
 group site-mistakes
 tools node browser
-builds site-build
+builds dev-build site-build
 steps site:{mistakes,preparation,help}
 
 group site-starters
 tools node browser
-builds site-build
+builds dev-build site-build
 steps site:{starters,figures}
 
 group site-browsers
 tools node browser other-browsers
-builds site-build
+builds dev-build site-build
 steps site:{learner,webkit,versions,debugger}
 
 # ---- steps that run only by name, and belong to no tier ----

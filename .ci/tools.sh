@@ -114,9 +114,13 @@ install_test_programs() {
   packages pip glide valkey-glide
 }
 
-# The servers of the examples of `squall new cluster`, besides Redis and beanstalkd.
+install_postgres() {
+  debian_packages '/usr/lib/postgresql/*/bin/initdb:postgresql'
+}
+
+# The remaining servers of the examples of `squall new cluster`.
 install_servers() {
-  debian_packages etcd:etcd-server '/usr/lib/postgresql/*/bin/initdb:postgresql'
+  debian_packages etcd:etcd-server
   unpacked_package nats-server usr/sbin nats-server
 }
 
