@@ -116,9 +116,10 @@ step_shell_style() {
   shellcheck --external-sources --check-sourced "${scripts[@]}"
 }
 
-# .luacheckrc declares the globals that each file may use.
+# .ci/.luacheckrc declares the globals that each file may use.
 step_lua_style() {
-  tracked_files '*.lua' .luacheckrc | xargs -0 luacheck --quiet --codes --no-color
+  tracked_files '*.lua' .ci/.luacheckrc |
+    xargs -0 luacheck --config .ci/.luacheckrc --quiet --codes --no-color
 }
 
 step_go_style() {

@@ -52,8 +52,8 @@ fn check_code(project: Project<'_>, dir: &Path) -> Result<CheckFailure, Error> {
 
     for command in commands {
         let shell = Program::new("sh").args(["-c", *command]);
-        if let Some(failure) = run_checker(shell.env("RUFF_CONFIG", root().join("ruff.toml")), dir)?
-        {
+        let shell = shell.env("RUFF_CONFIG", root().join(".ruff.toml"));
+        if let Some(failure) = run_checker(shell, dir)? {
             return Ok(Some(format!("{command} failed {failure}")));
         }
     }
