@@ -167,8 +167,12 @@ impl Decoder {
         let connection = self.connections.entry(transfer.end / 2).or_insert_with(new);
         let known = self.calls.len();
         connection.add_transfer(mark, from, transfer, &mut self.calls);
+        self.number_secrets(known);
+    }
 
-        for call in &mut self.calls[known..] {
+    /// Replaces the secret keys of the calls from `first` on.
+    fn number_secrets(&mut self, first: usize) {
+        for call in &mut self.calls[first..] {
             let tables = call.statements.iter_mut().flat_map(|statement| &mut statement.uses);
             let keys = tables.flat_map(|table| &mut table.keys).map(|key| &mut key.value);
             for value in keys.chain(&mut call.words) {
@@ -183,7 +187,9 @@ impl Decoder {
             return;
         }
         let number = self.unused_connection_number();
+        let known = self.calls.len();
         self.sqlite.add_statement((mark, node), statement, number, &mut self.calls);
+        self.number_secrets(known);
     }
 
     fn unused_connection_number(&self) -> u64 {
