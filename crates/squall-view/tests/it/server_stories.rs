@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use serde_json::{Value, json};
 use squall_view::EventSequence;
 
 fn tell(trace: &str, activity: &str, fault_free: &str, message: &str) -> String {
@@ -62,4 +63,145 @@ fn no_sync_is_advised_if_it_was_the_next_step() {
 
     let fault_free = [write, &write.replace("write", "sync")].join("\n");
     assert!(tell("", &activity, &fault_free, "").contains("log, whose sync had not completed"));
+}
+
+/// The two overlapping requests in the trace `cache`, as clients with the times of their sends.
+const FIRST: (&str, i64) = ("c6", 2);
+const SECOND: (&str, i64) = ("c7", 18);
+
+/// Returns a call that was observed for a request. `access` is `read`, `write` or empty, and then
+/// a collection and its keys, as in `read users id=3`.
+fn call(request: (&str, i64), ms: i64, text: &str, access: &str, result: &str) -> Value {
+    let (client, sent_ms) = request;
+    let outcome = match result {
+        "no rows" => "no-rows",
+        "nil" => "null",
+        _ if result.starts_with("ERROR") => "error",
+        _ => "done",
+    };
+    let mut line = json!({
+        "kind": "call", "ms": ms, "arrived_ms": ms, "node": "app", "to": "db", "text": text,
+        "connection": sent_ms, "transaction": ms, "sender": { "client": client, "ms": sent_ms },
+        "handler": { "ms": sent_ms, "ns": 0, "thread": sent_ms },
+        "response": { "ms": ms, "arrived_ms": ms, "text": result, "outcome": outcome },
+    });
+    if let [kind, collection, ref keys @ ..] = Vec::from_iter(access.split(' '))[..] {
+        let keys = Vec::from_iter(keys.iter().map(|key| key.split_once('=')));
+        line["site"] = format!("{} {collection}", text.split(' ').next().unwrap()).into();
+        line["accesses"] = json!([{
+            "collection": collection, "keys": keys,
+            "reads": kind == "read", "writes": kind == "write",
+        }]);
+    }
+    line
+}
+
+fn tell_calls(calls: &[Value], message: &str) -> String {
+    let lines = Vec::from_iter(calls.iter().map(Value::to_string));
+    tell(&read("cache-trace"), &lines.join("\n"), "", message)
+}
+
+fn held(mut call: Value) -> Value {
+    call["held"] = true.into();
+    call
+}
+
+/// Returns the calls of two requests that each load a session and a user, and add to an order.
+fn lost_update(select: &str, access: &str) -> Vec<Value> {
+    let update = "UPDATE orders SET total = 1 WHERE id = 3";
+    vec![
+        call(FIRST, 3, "SELECT data FROM django_session", "read django_session", "(***)"),
+        call(FIRST, 4, "SELECT name FROM auth_user WHERE id = 1", "read auth_user id=1", "('a')"),
+        held(call(FIRST, 5, select, access, "(0)")),
+        call(SECOND, 20, select, access, "(0)"),
+        call(SECOND, 22, update, "write orders id=3", "1 row"),
+        call(FIRST, 38, update, "write orders id=3", "1 row"),
+        call(FIRST, 40, "UPDATE django_session SET data = ***", "write django_session", "1 row"),
+    ]
+}
+
+#[test]
+fn both_sides_of_a_lost_update_are_shown_whole_and_without_a_frameworks_queries() {
+    let columns = r#""orders"."id", "orders"."total", "orders"."user_id", "orders"."created""#;
+    let rest = format!("FROM \"orders\" WHERE {}\"id\" = 3 FOR SHARE", "\"a\" > 0 AND ".repeat(30));
+    let story =
+        tell_calls(&lost_update(&format!("SELECT {columns} {rest}"), "read orders id=3"), "");
+
+    for client in ["client 5", "client 2"] {
+        let step = format!("[{client}] SELECT id, total, user_id, created {rest} ⇒ (0)");
+        assert!(story.contains(&step), "{story}");
+    }
+    assert!(story.contains("read orders (id = 3) at 0.005; client 2 changed that"), "{story}");
+    assert!(!story.contains("django_session") && !story.contains("auth_user"), "{story}");
+}
+
+#[test]
+fn a_conflict_without_a_shared_key_does_not_claim_that_the_row_was_the_same() {
+    let story = tell_calls(&lost_update("SELECT total FROM orders JOIN users", "read orders"), "");
+    assert!(story.contains("read orders at 0.005; client 2 wrote to orders (id = 3)"), "{story}");
+}
+
+#[test]
+fn a_conflict_between_guessed_requests_is_not_stated() {
+    let mut calls = lost_update("SELECT total FROM orders WHERE id = 3", "read orders id=3");
+    for call in &mut calls[3..] {
+        call.as_object_mut().unwrap().retain(|name, _| name != "handler" && name != "sender");
+    }
+    let story = tell_calls(&calls, "");
+    assert!(story.contains("UPDATE orders") && !story.contains("conflict:"), "{story}");
+}
+
+#[test]
+fn an_insert_that_a_unique_index_refuses_is_a_conflict() {
+    let select = "SELECT 1 FROM tags WHERE name = 'a'";
+    let insert = "INSERT INTO tags (name) VALUES ('a')";
+    let error =
+        "ERROR: duplicate key value violates unique constraint \"board_tag_name_3f2a9c1d_key\"";
+    let calls = [
+        held(call(FIRST, 5, select, "read tags name=a", "no rows")),
+        call(SECOND, 20, select, "read tags name=a", "no rows"),
+        call(SECOND, 22, insert, "write tags name=a", "1 row"),
+        call(FIRST, 38, insert, "", error),
+    ];
+    let story = tell_calls(&calls, "");
+    let conflict = "conflict: client 5 found no row in tags (name = a) at 0.005; client 2 wrote \
+                    such a row at 0.022; then the INSERT of client 5 failed";
+    assert!(story.contains(conflict) && story.contains(error), "{story}");
+}
+
+#[test]
+fn masked_keys_conflict_unless_their_numbers_differ() {
+    let tell_with = |other: &str| {
+        let delete = "DELETE FROM resets WHERE token = ***";
+        let calls = [
+            held(call(FIRST, 5, "SELECT 1 FROM resets", "read resets token=***1", "(1)")),
+            call(SECOND, 22, delete, &format!("write resets token={other}"), "1 row"),
+            call(FIRST, 38, "UPDATE users SET password = ***", "write users", "1 row"),
+        ];
+        tell_calls(&calls, "")
+    };
+    assert!(tell_with("***1").contains("read resets (token = ***) at 0.005; client 2 changed"));
+    assert!(tell_with("plain").contains("conflict:"));
+    assert!(!tell_with("***2").contains("conflict:"));
+}
+
+#[test]
+fn a_key_that_a_restart_has_lost_is_named() {
+    let tell_after = |writes: &[(&str, &str)]| {
+        let write = |(ms, (text, result)): (i64, &(&str, &str))| {
+            call(FIRST, ms, text, "write jobs key=jobs", result)
+        };
+        let mut calls = Vec::from_iter((5..).zip(writes).map(write));
+        calls.push(json!({ "kind": "crash", "ms": 10, "node": "db", "text": "is killed" }));
+        calls.push(call(SECOND, 20, "RPOP jobs", "read jobs key=jobs", "nil"));
+        tell_calls(&calls, "")
+    };
+    let remark = "its data is gone after the restart: it no longer has jobs, which was stored at";
+    let story = tell_after(&[("LPUSH jobs a", "1"), ("LPUSH jobs b", "2"), ("RPOP jobs", "a")]);
+    assert!(story.contains(&format!("{remark} 0.006")), "{story}");
+
+    for removal in [("RPOP jobs", "a"), ("DEL jobs", "1")] {
+        let story = tell_after(&[("LPUSH jobs a", "1"), removal]);
+        assert!(!story.contains(remark), "{story}");
+    }
 }

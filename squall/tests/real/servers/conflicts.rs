@@ -56,6 +56,16 @@ fn a_plan_of_d5b41e5_still_holds_a_call_back() {
 
 #[test]
 #[ignore = "slow: hunts on simulated servers"]
+fn the_lost_update_of_a_burst_is_reproduced_with_two_requests() {
+    let shell = counters("racy");
+    let cluster = fs::read_to_string(shell.path("test.toml")).unwrap();
+    fs::write(shell.path("test.toml"), cluster.replace("rate = 1\n", "")).unwrap();
+    let parts = ["no faults; 2 operations", "tried 1 run", "conflict:", "read copy:"];
+    assert_found(&shell, "--runs 1 --nemesis none", &parts);
+}
+
+#[test]
+#[ignore = "slow: hunts on simulated servers"]
 fn a_lock_expires_only_if_the_hunt_may_stall_its_holder() {
     let shell = counters("locked");
     hunt(&shell, "--seed 1 --runs 8 --nemesis none").assert_code(0);
