@@ -11,7 +11,7 @@ use crate::hunt::{write_command_row, write_row};
 
 const DEBUG_INFORMATION: &str = "for source lines, run in the project's directory, and compile \
     with debug information: -g for C, C++ and Java, or CARGO_PROFILE_TEST_DEBUG=1 for Rust. \
-    Shells and python -I have none";
+    Shells, python -I, Bun and Deno have none";
 const INEXACT_SWITCH: &str = "this plan is from an older squall, which switched threads before any \
     line of Python. CPython 3.10 and later switch mainly at calls and loops, so hunt again to see \
     whether the failure can occur there";
