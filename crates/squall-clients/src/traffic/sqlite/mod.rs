@@ -1,5 +1,8 @@
 //! Turns the recorded statements of SQLite into calls, like those of a database on another node.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::BTreeMap;
 
 use squall_machines::{SqliteResult, SqliteStatement, SqliteValue};
@@ -47,9 +50,7 @@ impl Connections {
     ) {
         let values = Vec::from_iter(statement.parameters.iter().map(to_literal));
         let query = Query::new(&statement.sql, Dialect::Sqlite, &values);
-        // With SQLCipher, a pragma such as `key` or `rekey` holds the database's password.
-        let has_pragma = query.statements.iter().any(|own| own.verb == Verb::Session);
-        if has_pragma && query.text.to_lowercase().replace("foreign_key", "").contains("key") {
+        if may_have_unnamed_secret(&query) {
             return;
         }
 
@@ -120,6 +121,17 @@ impl Connection {
             call.kind = CallKind::End;
         }
     }
+}
+
+/// Returns whether a query uses no data, and may have a secret that no name of a column reveals.
+fn may_have_unnamed_secret(query: &Query) -> bool {
+    query.statements.iter().any(|statement| match statement.verb {
+        // For its log, Django passes the parameters of each statement to `SELECT QUOTE(?)`.
+        Verb::Select => statement.tables.is_empty() && query.statements.len() == 1,
+        // With SQLCipher, a pragma such as `key` or `rekey` holds the database's password.
+        Verb::Session => query.text.to_lowercase().replace("foreign_key", "").contains("key"),
+        _ => false,
+    })
 }
 
 fn to_literal(value: &SqliteValue) -> String {
