@@ -40,7 +40,10 @@ impl AccessLog {
 
             let later = &writes[writes.partition_point(|(at, _)| *at <= seen)..];
             let (_, other_write) = later.iter().take(WRITES_MAX).find(|(_, write)| {
-                self.task_of(*write) != self.task_of(read)
+                // Tasks that share a connection, as is common with SQLite, see each other's writes.
+                let is_seen = *write < read && self.lines[*write].transaction == line.transaction;
+                !is_seen
+                    && self.task_of(*write) != self.task_of(read)
                     && line.read_changed_by(&self.lines[*write]).is_some()
             })?;
             self.complete(read, *other_write)
