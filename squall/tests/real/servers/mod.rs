@@ -44,6 +44,8 @@ mod setup;
 mod shims;
 #[cfg(target_os = "linux")]
 mod simulation;
+#[cfg(all(target_os = "linux", target_arch = "x86_64"))]
+mod sqlite;
 
 use std::fs;
 
