@@ -62,7 +62,7 @@ pub use run::{Page, ReadError, Run, format_targets};
 pub use scene::{Scene, SentenceKind};
 pub use sequence::{
     EventSequence, FaultSpan, MessageDifference, MessageKey, SequenceStep, StepInput, StepKind,
-    StepLine, describe_fields,
+    StepLine, describe_fields, find_requests,
 };
 pub use wording::Wording;
 

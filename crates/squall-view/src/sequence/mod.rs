@@ -27,6 +27,7 @@ use serde::{Deserialize, Serialize};
 pub use self::difference::MessageDifference;
 use self::events::Events;
 pub use self::recorded::{FaultSpan, describe_fields};
+pub use self::servers::find_requests;
 
 /// The events that lead to a violation, in order.
 #[derive(Clone, Debug, Default, Deserialize, Serialize)]

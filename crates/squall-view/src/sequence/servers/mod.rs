@@ -20,6 +20,7 @@ use squall_collections::{SortedSet, sort};
 use self::causes::Subjects;
 use self::conflicts::Evidence;
 use self::reasons::Reason;
+pub use self::requests::find_requests;
 use super::events::{Events, Moment, Operation};
 use super::steps::{describe_fault, is_crash, seconds, step};
 use super::{EventSequence, SequenceStep, StepKind};

@@ -4,14 +4,28 @@ use squall_collections::SortedMap;
 
 use super::super::events::Events;
 use super::to_ms;
-use crate::accesses::Attempt;
-use crate::accesses::activity::{Activity, Kind, has_digit, is_generated_id, is_id, words};
+use crate::accesses::activity::{self, Activity, Kind, has_digit, is_generated_id, is_id, words};
+use crate::accesses::{AccessLog, Attempt};
 
 /// Whether a value belongs to one request, or to several.
 type Owner = Option<u64>;
 
 fn add_owner(known: Option<Owner>, request: u64) -> Owner {
     Some(request).filter(|_| known.is_none_or(|owner| owner == Some(request)))
+}
+
+/// Returns two history indexes for each line of an `activity.jsonl`: that of the request which a
+/// story gives it, and that of the likeliest request.
+#[doc(hidden)]
+#[must_use]
+pub fn find_requests(mut trace: &[u8], mut activity: &[u8]) -> Vec<[Option<u64>; 2]> {
+    let events = Events::read(&mut trace, None, &[]);
+    let mut lines = activity::read_all(&mut activity);
+    attribute(&mut lines, &events);
+
+    let log = AccessLog::new(lines, &attempts(&events));
+    let likely = |index: usize| log.tasks[log.task_of(index)?].request;
+    log.lines.iter().enumerate().map(|(index, line)| [line.request, likely(index)]).collect()
 }
 
 /// Attributes each call that carries the ID of just one request, and the rest of its transaction.
