@@ -46,7 +46,7 @@ pub(super) fn create(args: &NewArgs) -> Result<u8, Failure> {
     for note in &notes {
         write_paragraph(0, &escape_for_display(note), &mut text);
     }
-    text.push_str(&format!("\n  squall manual web-applications\n  squall hunt --cluster {path}\n"));
+    text.push_str(&format!("\n  squall help web-applications\n  squall hunt --cluster {path}\n"));
     print_stdout(&text).map(|()| 0)
 }
 
