@@ -2,6 +2,8 @@
 //! `cargo xtask servers` runs the examples with third-party servers.
 
 mod applications;
+#[cfg(target_os = "linux")]
+mod browsers;
 mod clients;
 mod cluster_rules;
 mod compose_files;
