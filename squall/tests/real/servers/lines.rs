@@ -134,7 +134,8 @@ fn go_shows_no_text_of_an_edited_file_and_no_line_of_an_unknown_version() {
     assert!(run_app(&shell, "./app {db.ip}").iter().all(|step| step["code"].is_null()));
 
     // A report of a failure names that version.
-    fs::write(shell.path("test.toml"), shell.read("test.toml").replace("true", "false")).unwrap();
+    let failing = shell.read("test.toml").replace("true", "! grep -q ok $SQUALL_HISTORY");
+    fs::write(shell.path("test.toml"), failing).unwrap();
     let report = shell.run(&format!("test --cluster test.toml {FLAGS}"));
     let words = Vec::from_iter(report.assert_code(1).stdout.split_whitespace()).join(" ");
     assert!(words.contains("no source lines for Go 1.99"), "{report:#?}");
