@@ -208,15 +208,20 @@ impl StackTraceScanner {
     /// Returns a trace without a message, with the details from the heading before it.
     fn begin_trace(&mut self, time_ms: u64) -> StackTrace {
         let mut trace = StackTrace { time_ms, ..StackTrace::default() };
-        for line in self.recent.iter().rev().take(HEADING_DISTANCE_MAX + 1) {
+        let near = self.recent.iter().rev().take(HEADING_DISTANCE_MAX + 1);
+        for (distance, line) in near.enumerate() {
             let Some((_, scope)) = HEADINGS.iter().find(|(text, _)| line.contains(text)) else {
                 continue;
             };
-            trace.scope = *scope;
             if *scope == Scope::Request && !line.contains(GO_HANDLER_PANIC) {
+                // Django also prints its heading without a trace, if a view returns status 500.
+                if distance > 0 {
+                    break;
+                }
                 let mut words = line.split([' ', '?']);
                 trace.path = words.find(|word| word.starts_with('/')).map(str::to_owned);
             }
+            trace.scope = *scope;
             break;
         }
 

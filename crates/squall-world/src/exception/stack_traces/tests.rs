@@ -71,6 +71,9 @@ fn an_exception_that_the_application_logs_itself_has_no_scope() {
     let handled = format!("ERROR:root:will try again\n{traceback}");
     assert_eq!(only_trace(&handled), (described.clone(), Scope::Unknown));
 
+    let later = format!("Internal Server Error: /earlier\n{handled}");
+    assert_eq!(only_trace(&later).1, Scope::Unknown);
+
     let task = format!("Task exception was never retrieved\nfuture: <Task>\n{traceback}");
     assert_eq!(only_trace(&task), (described, Scope::Background));
 }
