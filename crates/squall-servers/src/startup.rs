@@ -70,7 +70,7 @@ enum ErrorKind {
     Late,
     /// The servers are running, and have caused this storm.
     Storm(Box<Finding>),
-    /// An application has refused its first request until the step timed out.
+    /// An application has refused a login, or its first request until the step timed out.
     Refused,
     /// The check has failed before any load.
     Check,
@@ -348,7 +348,8 @@ impl Startup<'_> {
         result.map_err(|(node, error)| {
             let line = file.settings.get(BROWSER).map_or(0, |table| table.line);
             let text = escape_for_display(&error.text).to_string();
-            startup_error(line, text, &connector.machines.nodes()[node].log)
+            let log = &connector.machines.nodes()[node].log;
+            StartupError { kind: ErrorKind::Refused, ..startup_error(line, text, log) }
         })
     }
 

@@ -399,7 +399,7 @@ fn write_findings(data: &ReportData<'_>, paint: Painter, out: &mut String) {
         if first.code == APPLICATION_ERROR {
             servers::write_warning_details(data.checked, first, out);
             if !data.plan.has_flag(FAIL_ON_ERRORS_KNOB) {
-                write_paragraph(6, &servers::SETTING_ADVICE.replace('\u{a0}', " "), out);
+                write_paragraph(6, servers::SETTING_ADVICE, out);
             }
         }
         let nodes: Vec<_> = others.iter().map(|(other, _)| other.node.as_str()).collect();

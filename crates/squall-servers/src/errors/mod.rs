@@ -265,16 +265,25 @@ fn to_finding(error: &ApplicationError<'_>, name: String, plan: &Plan) -> Findin
 
     let what = match (error.request, status, exception) {
         (None, _, exception) => {
-            format!("{node} logged an unhandled exception: {}", exception.unwrap_or_default())
+            format!(
+                "the node {node} logged an unhandled exception: {}",
+                exception.unwrap_or_default()
+            )
         }
         (Some(_), Some(status), Some(exception)) => {
-            format!("{operation} got HTTP {}, and {node} logged {exception}", status.code)
+            format!(
+                "the operation {operation} got HTTP {}, and {node} logged {exception}",
+                status.code
+            )
         }
         (Some(_), None, Some(exception)) => {
-            format!("{operation} failed, and {node} logged {exception}")
+            format!("the operation {operation} failed, and {node} logged {exception}")
         }
         (Some(request), _, None) => {
-            format!("{operation} got {}", Vec::from_iter(request.text.split_whitespace()).join(" "))
+            format!(
+                "the operation {operation} got {}",
+                Vec::from_iter(request.text.split_whitespace()).join(" ")
+            )
         }
     };
     let help = match (error.trace, status) {

@@ -1,7 +1,7 @@
 //! Explains an application's errors without faults, which are violations or only warnings.
 
 use serde_json::{Value, json};
-use squall_terminal::out::{escape_for_display, write_paragraph};
+use squall_terminal::out::{escape_for_display, format_thousands, write_paragraph};
 use squall_terminal::stop;
 use squall_workbench::CheckedRun;
 use squall_workbench::server_hunt::OneAtATime;
@@ -14,7 +14,7 @@ const OTHERS_MAX: usize = 4;
 
 /// The advice for a cluster file whose errors are only warnings.
 pub(crate) const SETTING_ADVICE: &str =
-    "to make such errors violations, set fail_on_errors\u{a0}=\u{a0}true in the cluster file";
+    "to treat such errors as violations, set fail_on_errors = true in the cluster file";
 
 /// If a run has errors, sends its requests again one at a time, and adds the result to its report.
 pub(crate) fn compare_errors(plan: &Plan, report: &mut Report) {
@@ -37,7 +37,10 @@ pub(crate) fn write_warning_details(checked: &CheckedRun, error: &Finding, out: 
 /// Appends what the anomaly of a run's first error lacks, and then the other errors.
 pub(crate) fn write_violation_details(checked: &CheckedRun, out: &mut String) {
     let mut errors = checked.application_errors().filter(|_| checked.has_error_violation());
-    let Some((first, _)) = errors.next() else { return };
+    let Some((first, count)) = errors.next() else { return };
+    if *count > 1 {
+        write_paragraph(2, &format!("The error occurred {} times.", format_thousands(*count)), out);
+    }
     if let Some(result) = OneAtATime::of(checked, first) {
         let (initial, rest) = result.describe().split_at(1);
         write_paragraph(2, &format!("{}{rest}.", initial.to_uppercase()), out);

@@ -20,6 +20,10 @@ const LOGS_MAX: usize = 4;
 const LOG_CHARS_MAX: usize = 170;
 const DATA_CHARS_MAX: usize = 60;
 
+/// The beginnings of the lines of a stack trace, apart from its message.
+const STACK_TRACE_PARTS: [&str; 7] =
+    [" ", "\t", "Traceback", "The above exception", "During handling of", "panic(", "goroutine "];
+
 impl Story<'_> {
     pub(super) fn add_crashes(&mut self) {
         let all = self.activity;
@@ -272,8 +276,7 @@ impl Story<'_> {
         let exit = self.events.findings.first();
         let mut lines = Vec::new();
         for (order, line) in (1..).zip(self.activity).filter(|(_, it)| is_log(it) && it.ms >= 0) {
-            // These are the frames of a stack trace.
-            let is_frame = line.text.starts_with([' ', '\t']) || line.text.starts_with("Traceback");
+            let is_frame = STACK_TRACE_PARTS.iter().any(|start| line.text.starts_with(start));
             let template = line.template();
             if is_frame || self.routine.contains(&template) || !seen.insert(template) {
                 continue;

@@ -61,7 +61,8 @@ impl ServerHunt {
     ) -> Result<SearchedRun, Failure> {
         let Candidate { plan, branch_times_us, .. } = candidate;
         let is_observed = candidate.survey.is_some();
-        if let Some(shorter) = without_final_restart(plan).filter(|_| self.has_check) {
+        let is_judged = self.has_check || self.fails_on_errors;
+        if let Some(shorter) = without_final_restart(plan).filter(|_| is_judged) {
             let times_us = [&branch_times_us[..], &[shorter.phases.main_ms * MS]].concat();
             let result = self.judge_plan(executor, number, &shorter, &times_us, false)?;
             let is_new = result.run.has_failed() && self.find_acceptance(&result.run).is_none();

@@ -37,13 +37,11 @@ pub(super) fn guarantee(
         return None;
     }
     let operations = run.history.operations().list;
-    let to_anomaly = |(finding, count): &(Finding, u64)| {
+    let to_anomaly = |(finding, _): &(Finding, u64)| {
         let failed = find_failed_request(finding, run, &operations);
         let named = failed.map(|failed| with_rivals(failed, &operations, knobs));
         let named = named.into_iter().flatten().map(describe).collect();
-        let mut anomaly = Anomaly::new(&SERVER_ERROR, finding.what.clone(), named);
-        anomaly.count = *count;
-        anomaly
+        Anomaly::new(&SERVER_ERROR, finding.what.clone(), named)
     };
     let errors = run.findings.iter().filter(|(finding, _)| finding.code == APPLICATION_ERROR);
     let mut anomalies = errors.map(to_anomaly);
