@@ -14,6 +14,8 @@ mod containers;
 mod database;
 #[cfg(target_os = "linux")]
 mod drivers;
+#[cfg(target_os = "linux")]
+mod errors;
 mod evidence;
 mod faults;
 mod files;

@@ -1,0 +1,134 @@
+//! An application's errors without faults: 5xx responses and unhandled exceptions.
+
+use std::fs;
+
+use crate::shell::{CommandOutput, Shell};
+
+const SERVER: &str = include_str!("erring_server.py");
+const SETTING: &str = "fail_on_errors = true";
+
+/// `statuses` are further lines of the mapping.
+fn forum(behavior: &str, settings: &str, statuses: &str) -> Shell {
+    let shell = Shell::new();
+    let file = format!(
+        r#"{settings}
+nodes.app = {{ port = 8000, run = "exec python3 -S server.py {behavior} {{dir}}" }}
+operations.reply.args = {{ post = "hot-key" }}
+[http.reply]
+ask = "POST /{{post}}"
+200 = {{}}
+{statuses}
+"#
+    );
+    fs::write(shell.path("test.toml"), file).unwrap();
+    fs::write(shell.path("server.py"), SERVER).unwrap();
+    shell
+}
+
+fn test(shell: &Shell, flags: &str) -> CommandOutput {
+    let load = "--time-limit 0.8 --rate 100 --recovery 0.1";
+    shell.run(&format!("test --cluster test.toml --clock virtual --seed 1 {load} {flags}"))
+}
+
+fn hunt(shell: &Shell, flags: &str) -> CommandOutput {
+    shell.run(&format!("hunt --cluster test.toml --seed 1 --jobs 1 {flags}"))
+}
+
+/// Asserts that a report has a text, wherever its lines are broken.
+#[track_caller]
+fn assert_says(ended: &CommandOutput, text: &str) {
+    let report = Vec::from_iter(ended.stdout.split_whitespace()).join(" ");
+    assert!(report.contains(text), "{text:?} is not in:\n{}", ended.stdout);
+}
+
+/// Returns the end of a message about the exception that a statement of the server raises.
+fn place_of(statement: &str) -> String {
+    let index = SERVER.lines().position(|line| line.contains(statement)).unwrap();
+    format!("(at server.py:{})", index + 1)
+}
+
+#[test]
+fn a_race_that_gives_status_500_is_found_without_a_check() {
+    let shell = forum("races", SETTING, "");
+    let found = hunt(&shell, "--runs 3");
+    found.assert_code(1);
+    assert_says(&found, "got HTTP 500, and app logged LookupError: duplicate post");
+    assert_says(&found, &place_of("raise LookupError"));
+    assert_says(&found, "does not occur when the requests come one at a time");
+    assert_says(&found, "needs no faults;");
+
+    // The timeline has the failed request and its rival.
+    let timeline = found.stdout.split("server-error:").next().unwrap();
+    assert!(timeline.matches("reply post=").count() >= 2, "{timeline}");
+
+    shell.run("replay latest").assert_code(1).assert_stdout_contains("identical run");
+    assert_says(shell.run("analyze latest").assert_code(1), "one at a time");
+}
+
+#[test]
+fn an_error_that_needs_no_race_also_occurs_one_at_a_time() {
+    let ended = test(&forum("fails-on-repeats", SETTING, ""), "--json");
+    let errors = ended.assert_code(1).verdict()["errors"].clone();
+    assert_eq!(errors.as_array().unwrap().len(), 1, "{errors}");
+    assert_eq!(errors[0]["one_at_a_time"], "same-error");
+    assert!(errors[0]["what"].as_str().unwrap().ends_with(&place_of("raise KeyError")));
+}
+
+#[test]
+fn without_the_setting_an_error_is_a_warning_that_quotes_the_pages_title() {
+    let shell = forum("races-silently", "check = 'true'", "");
+    let ended = test(&shell, "");
+    assert_says(ended.assert_code(0), "reply got HTTP 500 Server Error (500)");
+    assert_says(&ended, "Apart from the error marked with ! above");
+
+    let verdict = hunt(&shell, "--runs 1 --nemesis none --json").assert_code(0).verdict();
+    assert_eq!(verdict["errors"][0]["one_at_a_time"], "no-error");
+    let warning = "the operation reply got HTTP 500 Server Error (500)";
+    assert_eq!(verdict["warnings"][0]["exception"], warning);
+}
+
+#[test]
+fn an_exception_in_a_thread_counts_although_every_request_succeeds() {
+    let ended = test(&forum("fails-in-thread", SETTING, ""), "");
+    assert_says(ended.assert_code(1), "logged an unhandled exception: ValueError: no address");
+}
+
+#[test]
+fn handled_exceptions_probes_mapped_statuses_and_a_slow_start_are_not_errors() {
+    for (behavior, statuses) in [("correct", ""), ("races", "500 = 'unknown'"), ("starts-late", "")]
+    {
+        let ended = test(&forum(behavior, SETTING, statuses), "--json");
+        assert_eq!(ended.assert_code(0).verdict()["errors"], serde_json::json!([]), "{behavior}");
+    }
+}
+
+#[test]
+fn a_status_whose_body_matches_no_case_is_unexpected() {
+    let statuses = "500 = { contains = 'busy', error = 'unavailable' }";
+    test(&forum("races", SETTING, statuses), "").assert_code(1);
+}
+
+#[test]
+fn errors_after_a_fault_do_not_count() {
+    let faults = "faults = [{ do = 'kill', at = '300ms', for = '100ms' }]\ninit_timeout = '2s'";
+    let ended = test(&forum("fails-after-restart", &format!("{SETTING}\n{faults}"), ""), "");
+    assert_says(ended.assert_code(2), "from app: HTTP 500 Server Error (500)");
+    assert_says(&ended, "held the application has no errors before the first fault");
+}
+
+#[test]
+fn a_hunt_stops_if_no_request_succeeds() {
+    let shell = forum("forbids", "check = 'true'\ninit_timeout = '2s'", "");
+    let ended = hunt(&shell, "--runs 50");
+    assert_says(ended.assert_code(2), "reply: HTTP 403");
+    assert_says(&ended, "app: Forbidden (CSRF cookie not set.)");
+    assert_says(&ended, "The hunt has stopped");
+}
+
+#[test]
+fn a_check_that_fails_before_the_load_shows_the_applications_exception() {
+    let ended = hunt(&forum("correct", "check = 'false'", ""), "--runs 1");
+    ended.assert_code(69);
+    assert!(ended.stderr.contains("app logged IndexError"), "{}", ended.stderr);
+    assert!(!ended.stderr.contains("real time"), "{}", ended.stderr);
+}
