@@ -138,7 +138,8 @@ fn to_literal(value: &SqliteValue) -> String {
     match value {
         SqliteValue::Null => "NULL".to_owned(),
         SqliteValue::Integer(number) => number.to_string(),
-        SqliteValue::Real(number) => format!("{number:?}"),
+        // JavaScript binds every number as a float, which equals the integer in a row's key.
+        SqliteValue::Real(number) => format!("{number:?}").trim_end_matches(".0").to_owned(),
         SqliteValue::Text(text) => format!("'{}'", text.replace('\'', "''")),
         SqliteValue::Blob => "(binary)".to_owned(),
         _ => UNKNOWN.to_owned(),

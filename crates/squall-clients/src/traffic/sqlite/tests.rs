@@ -26,6 +26,14 @@ fn parameters_are_numbered_as_sqlite_numbers_them() {
 }
 
 #[test]
+fn a_whole_float_selects_the_same_row_as_an_integer() {
+    let mut select = statement("SELECT n FROM item WHERE id = ?", &[]);
+    select.parameters = vec![SqliteValue::Real(20.0)];
+    let keys = &accesses::of(&decode(&[select])[0])[0].keys;
+    assert_eq!(*keys, [("id".to_owned(), "20".to_owned())]);
+}
+
+#[test]
 fn a_conflict_clause_is_not_taken_for_the_table() {
     for sql in [
         "INSERT OR IGNORE INTO [item] (id) VALUES (?)",
