@@ -110,7 +110,8 @@ fn a_power_loss_names_the_commits_that_it_has_discarded() {
 #[test]
 #[ignore = "needs a Python whose sqlite3 uses a shared library"]
 fn without_symbols_the_journal_and_the_pages_are_folded_into_commits() {
-    for settings in ["delete full", "wal normal"] {
+    let modes = [("delete full", "synchronous = EXTRA"), ("wal normal", "of app.db-wal")];
+    for (settings, expected_cause) in modes {
         let command = format!("LD_LIBRARY_PATH=. {APP} {{dir}}/app.db {settings}");
         let shell = project(&command, "racy", POWER_LOSS);
         let mut strip = Command::new("python3");
@@ -127,5 +128,8 @@ fn without_symbols_the_journal_and_the_pages_are_folded_into_commits() {
         let first = activity.iter().find(|step| is_commit(step)).unwrap();
         assert_eq!(first["code"][0]["code"], r#"database.execute("COMMIT")"#);
         assert_losses_are_exact(&activity, is_commit);
+
+        let cause = activity.iter().filter(|step| step["kind"] == "loss").nth(1).unwrap();
+        assert!(text_of(cause).contains(expected_cause), "{cause}");
     }
 }

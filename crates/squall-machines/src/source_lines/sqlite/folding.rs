@@ -229,12 +229,23 @@ impl<'a> Folder<'a> {
             let Some(lost) = self.find_lost_commits(life_start..crash) else { continue };
             life_start = crash;
             if !lost.is_empty() {
-                let kind = ActivityKind::LostCommits(self.name.to_owned(), lost);
-                let at_ms = self.list[crash].at_ms;
-                let activity = CallSource::default().into_activity(at_ms, self.node, kind);
-                edits.additions.push((crash + 1, None, activity));
-            } else if is_synced {
-                // SQLite has recovered from these losses, as it is designed to.
+                let times = lost.iter().map(|(_, place)| place.at_ms).collect();
+                self.add_loss(crash, ActivityKind::LostCommits(self.name.to_owned(), times), edits);
+            }
+
+            // The journal of a later transaction may have hidden that an older one has returned.
+            let is_rolled_back = matches!(lost[..], [(only, _)] if self.was_fully_synced(only));
+            if is_rolled_back {
+                let text = format!(
+                    "the removal of {}-journal, so SQLite rolled that commit back; \
+                     synchronous = EXTRA would have kept it",
+                    self.name
+                );
+                self.add_loss(crash, ActivityKind::Discarded(text), edits);
+            }
+
+            // SQLite has recovered from the other losses, as it is designed to.
+            if is_rolled_back || lost.is_empty() && is_synced {
                 for index in losses {
                     edits.is_removed[index] = true;
                 }
@@ -242,9 +253,24 @@ impl<'a> Folder<'a> {
         }
     }
 
-    /// Returns the times of the commits in `life` that the database lacks after the crash that ends
-    /// it, or `None` if no process has opened the database again.
-    fn find_lost_commits(&self, life: Range<usize>) -> Option<Vec<u64>> {
+    fn add_loss(&self, crash: usize, kind: ActivityKind, edits: &mut Edits) {
+        let activity = CallSource::default().into_activity(self.list[crash].at_ms, self.node, kind);
+        edits.additions.push((crash + 1, None, activity));
+    }
+
+    /// Returns whether a transaction has synced the database and then removed its journal. Only
+    /// the return of that journal can undo it.
+    fn was_fully_synced(&self, transaction: &Transaction) -> bool {
+        let index_of = |mark: Option<Mark>| Some(self.timeline.place_of(mark?)?.index);
+        let range = index_of(Some(transaction.began)).zip(index_of(transaction.ended));
+        let operations = self.operations_in(range.map_or(0..0, |(start, end)| start..end));
+        self.count(operations, FileAction::Sync, "") == 1
+            && self.count(operations, FileAction::Remove, "-journal") == 1
+    }
+
+    /// Returns the commits in `life` that the database lacks after the crash that ends it,
+    /// or `None` if no process has opened the database again.
+    fn find_lost_commits(&self, life: Range<usize>) -> Option<Vec<(&'a Transaction, Place)>> {
         let is_later =
             |mark: Mark| self.timeline.place_of(mark).is_some_and(|place| place.index > life.end);
         let (_, recovered) = *self.database.versions.iter().find(|(mark, _)| is_later(*mark))?;
@@ -252,11 +278,12 @@ impl<'a> Folder<'a> {
         let is_checkpoint =
             |index: &&usize| self.operation(**index) == Some((FileAction::Write, ""));
         let checkpoint = self.operations_in(life.clone()).iter().rfind(is_checkpoint);
-        let lost_at = |transaction: &Transaction| {
+        let lost_at = |transaction: &'a Transaction| {
             let place = self.timeline.place_of(transaction.ended?)?;
             let is_only_in_wal = checkpoint.is_none_or(|index| *index < place.index);
             let is_lost = is_missing(transaction.version?, recovered, is_only_in_wal);
-            (is_lost && life.start < place.index && place.index <= life.end).then_some(place.at_ms)
+            (is_lost && life.start < place.index && place.index <= life.end)
+                .then_some((transaction, place))
         };
         Some(self.database.transactions.iter().filter_map(lost_at).collect())
     }
