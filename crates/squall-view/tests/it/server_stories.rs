@@ -101,6 +101,10 @@ fn tell_calls(calls: &[Value], message: &str) -> String {
     tell(&read("cache-trace"), &lines.join("\n"), "", message)
 }
 
+fn forget_request(call: &mut Value) {
+    call.as_object_mut().unwrap().retain(|name, _| name != "handler" && name != "sender");
+}
+
 fn held(mut call: Value) -> Value {
     call["held"] = true.into();
     call
@@ -144,9 +148,7 @@ fn a_conflict_without_a_shared_key_does_not_claim_that_the_row_was_the_same() {
 #[test]
 fn a_conflict_between_guessed_requests_is_not_stated() {
     let mut calls = lost_update("SELECT total FROM orders WHERE id = 3", "read orders id=3");
-    for call in &mut calls[3..] {
-        call.as_object_mut().unwrap().retain(|name, _| name != "handler" && name != "sender");
-    }
+    calls[3..].iter_mut().for_each(forget_request);
     let story = tell_calls(&calls, "");
     assert!(story.contains("UPDATE orders") && !story.contains("conflict:"), "{story}");
 }
@@ -157,16 +159,20 @@ fn an_insert_that_a_unique_index_refuses_is_a_conflict() {
     let insert = "INSERT INTO tags (name) VALUES ('a')";
     let error =
         "ERROR: duplicate key value violates unique constraint \"board_tag_name_3f2a9c1d_key\"";
-    let calls = [
+    let mut calls = [
         held(call(FIRST, 5, select, "read tags name=a", "no rows")),
         call(SECOND, 20, select, "read tags name=a", "no rows"),
         call(SECOND, 22, insert, "write tags name=a", "1 row"),
         call(FIRST, 38, insert, "", error),
+        json!({ "kind": "log", "ms": 39, "node": "db", "text": error }),
     ];
+    // A pool may send its first query from a callback that belongs to no request.
+    forget_request(&mut calls[1]);
     let story = tell_calls(&calls, "");
     let conflict = "conflict: client 5 found no row in tags (name = a) at 0.005; client 2 wrote \
                     such a row at 0.022; then the INSERT of client 5 failed";
-    assert!(story.contains(conflict) && story.contains(error), "{story}");
+    assert!(story.contains(&format!("{error}\n[] {conflict}")), "{story}");
+    assert_eq!([select, error].map(|text| story.matches(text).count()), [2, 1], "{story}");
 }
 
 #[test]

@@ -278,7 +278,9 @@ impl Story<'_> {
         if !self.numbered_tasks.contains(&task) {
             self.numbered_tasks.push(task);
         }
-        format!("task {}", self.numbered_tasks.iter().take_while(|it| **it != task).count() + 1)
+        let number = self.numbered_tasks.iter().take_while(|known| **known != task).count() + 1;
+        let is_request = self.log.tasks[task].request.is_some() && !is_background;
+        format!("{} {number}", if is_request { "other request" } else { "task" })
     }
 
     fn label_last(&mut self, label: &str) {

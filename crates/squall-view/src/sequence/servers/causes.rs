@@ -8,6 +8,7 @@ use super::reasons::Reason;
 use super::requests::pairs;
 use super::{Story, to_ms};
 use crate::accesses::activity::{Action, Activity, Kind, MASK, is_id, words};
+use crate::accesses::conflicts::Conflict;
 
 /// A message may list many victims. The story follows the first ones.
 const SUBJECTS_MAX: usize = 3;
@@ -95,21 +96,32 @@ impl Story<'_> {
             calls.extend(self.context_of(call));
         }
 
-        // In a lost update or a duplicate insert, the other party has made the same read.
-        for conflict in self.conflicts {
-            let write = &self.activity[conflict.other_write];
-            let earlier = self.context_of(conflict.other_write).map(|(call, _)| call);
-            let reads = earlier.filter(|call| {
-                *call < conflict.other_write
-                    && self.activity[*call].read_changed_by(write).is_some()
-            });
-            calls.extend(reads.max().map(|read| (read, Reason::Conflict)));
-        }
+        let rival_reads = self.conflicts.iter().filter_map(|conflict| self.rival_read(*conflict));
+        calls.extend(rival_reads.map(|read| (read, Reason::Conflict)));
 
         // Each of these calls did happen, even if their tasks were guessed.
-        let suspected = self.suspected.iter().flat_map(|conflict| conflict.calls());
+        let suspected = self
+            .suspected
+            .iter()
+            .flat_map(|conflict| conflict.calls().chain(self.rival_read(*conflict)));
         calls.extend(suspected.map(|call| (call, Reason::WritesSubject)));
         calls
+    }
+
+    /// Returns the read that precedes the other write, as in a lost update or a duplicate insert.
+    /// Its task may be a guess, such as for the first query on a pool's new connection.
+    fn rival_read(&self, conflict: Conflict) -> Option<usize> {
+        let write = &self.activity[conflict.other_write];
+        let is_rival = |call: &usize| {
+            let line = &self.activity[*call];
+            let is_guessed = self.log.origins[*call].is_some_and(|origin| !origin.is_certain);
+            let may_be_own = self.log.task_of(*call) == self.log.task_of(conflict.other_write)
+                || is_guessed && line.text == self.activity[conflict.read].text;
+            may_be_own && line.node == write.node && line.read_changed_by(write).is_some()
+        };
+        let start_ms = self.log.tasks[self.log.task_of(conflict.other_write)?].start_ms;
+        let earlier = (0..conflict.other_write).rev().filter(|call| *call != conflict.read);
+        earlier.take_while(|call| self.activity[*call].ms >= start_ms).find(is_rival)
     }
 
     /// Returns the other calls of a task on the same node, and the route by which it came there.

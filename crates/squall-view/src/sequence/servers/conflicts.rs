@@ -154,7 +154,7 @@ impl Story<'_> {
         for conflict in self.conflicts.iter().rev() {
             let Some(text) = self.describe_conflict(*conflict) else { continue };
             let commits = conflict.calls().filter_map(|it| self.log.commit_of(it));
-            let last = commits.fold(conflict.read, usize::max);
+            let last = commits.chain(conflict.own_write).fold(conflict.read, usize::max);
             let node = self.activity[conflict.read].node.clone();
             let at = (self.activity[last].ms, last + 1);
             self.add(Reason::Essential, at, StepKind::Finding, node, &text);

@@ -268,6 +268,13 @@ impl Story<'_> {
         if ids.is_empty() { String::new() } else { format!("… {} …", ids.join(" ")) }
     }
 
+    /// Returns whether a log line only repeats an SQL error that a step already has.
+    fn repeats_error(&self, line: &str) -> bool {
+        let steps = self.candidates.iter().filter(|known| known.reason <= Reason::Fails);
+        let mut errors = steps.filter_map(|known| known.step.text.split_once("⇒ ERROR: "));
+        errors.any(|(_, error)| line.ends_with(error))
+    }
+
     /// Adds the first log line of each kind that neither the boot nor the run without faults has.
     pub(super) fn add_logs(&mut self) {
         let is_log = |line: &&Activity| line.kind == Kind::Log;
@@ -279,6 +286,9 @@ impl Story<'_> {
             let is_frame = STACK_TRACE_PARTS.iter().any(|start| line.text.starts_with(start));
             let template = line.template();
             if is_frame || self.routine.contains(&template) || !seen.insert(template) {
+                continue;
+            }
+            if self.repeats_error(&line.text) {
                 continue;
             }
             let precedes_exit =
