@@ -66,9 +66,10 @@ impl StatusCase {
 
     /// Returns whether it applies only to a redirect with a certain destination.
     pub(super) fn tests_location(&self) -> bool {
-        self.conditions.iter().any(|condition| {
-            matches!(condition, BodyCondition::Equals(Source::Header(name), _) if name == "location")
-        })
+        let location = Source::Header("location".to_owned());
+        self.conditions
+            .iter()
+            .any(|test| matches!(test, BodyCondition::Equals(at, _) if *at == location))
     }
 }
 

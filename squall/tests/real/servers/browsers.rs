@@ -53,6 +53,17 @@ fn a_redirect_to_the_login_is_no_success_and_an_expired_session_is_renewed() {
 }
 
 #[test]
+fn a_token_that_expired_with_its_session_leads_to_a_new_login() {
+    // No operation is a `GET`, which would be redirected to the login page.
+    let requests = &FILE[FILE.find("[operations]").unwrap()..];
+    let only_posts = "[operations.create]\n[http.create]\nask = 'POST /posts'\n302 = {}";
+    let rules = FILE.lines().find(|line| line.starts_with("expect")).unwrap();
+    let shell = forum("short-sessions-400", &[(requests, only_posts), (rules, "check = 'true'")]);
+    shell.run(TEST).assert_code(0);
+    assert!(shell.read("store/latest/history.edn").contains("HTTP 400 The CSRF session token"));
+}
+
+#[test]
 fn rules_find_a_lost_update_and_a_duplicate() {
     let lost = forum("lost-update", &[]).run(TEST);
     lost.assert_code(1).assert_stdout_contains("The check failed: show.likes for post=");

@@ -21,7 +21,7 @@ class Handler(BaseHTTPRequestHandler):
         self.send_header("Content-Type", "text/html")
         self.send_header("Content-Length", str(len(body)))
         if self.is_new:
-            age = "; Max-Age=1" if MODE == "short-sessions" else ""
+            age = "; Max-Age=1" if MODE.startswith("short-sessions") else ""
             self.send_header("Set-Cookie", f"visit={self.id}; Path=/{age}")
         if location:
             self.send_header("Location", f"http://{self.headers['Host']}{location}")
@@ -57,7 +57,10 @@ class Handler(BaseHTTPRequestHandler):
         session = self.find_session()
         text = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
         form = dict(parse_qsl(text))
-        if self.path not in ("/door", "/enroll") and not session["user"]:
+        is_visitor = self.path not in ("/door", "/enroll") and not session["user"]
+        if is_visitor and MODE == "short-sessions-400":
+            self.respond(400, "The CSRF session token is missing.")
+        elif is_visitor:
             self.respond(302, location="/door")
         elif form.get("_csrf", self.headers.get("X-Csrf")) != session["csrf"]:
             self.respond(403, f"<style>p {{}}</style><p>Bad token in {self.id}</p>")

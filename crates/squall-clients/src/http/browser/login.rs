@@ -13,13 +13,11 @@ use super::tab::{Tab, Visit};
 use crate::http::reply::Reply;
 use crate::http::response::StatusOutcome;
 use crate::http::route::Route;
-use crate::{REQUEST_ID, indeterminate_error, refusal, unavailable_error};
+use crate::{REQUEST_ID, indeterminate_error, refusal, to_plain_text, unavailable_error};
 
-/// The statuses of a missing session, or of a CSRF token that has expired with it. Laravel has 419.
 const UNAUTHENTICATED: u16 = 401;
-const FORBIDDEN: [u16; 2] = [403, 419];
-/// A session that is younger than this survives a 403. A request that is always forbidden would
-/// otherwise cause a login each time.
+/// A session that is younger than this survives a rejected token. A request that is always
+/// forbidden would otherwise cause a login each time.
 const FRESH_SESSION_MS: i128 = 2_000;
 
 impl Tab<'_> {
@@ -62,9 +60,7 @@ impl Tab<'_> {
             self.with_profile(|profile| profile.login_ms = None);
             return true;
         }
-        FORBIDDEN.contains(&reply.status)
-            && route.find_case(reply).is_none()
-            && self.end_old_session()
+        may_reject_token(reply) && route.find_case(reply).is_none() && self.end_old_session()
     }
 
     /// Ends the session unless it is fresh, and returns whether so.
@@ -177,5 +173,17 @@ impl Tab<'_> {
             _ => code::TEMPORARILY_UNAVAILABLE,
         };
         refusal(code, format!("{} (loading its page)", self.describe(reply)))
+    }
+}
+
+/// Returns whether a response may be about a CSRF token, which expires with its session.
+fn may_reject_token(reply: &Reply) -> bool {
+    match reply.status {
+        // Laravel has 419.
+        403 | 419 => true,
+        // Rails sends a page with 422, and Flask-WTF names the token in a 400.
+        422 if reply.page().is_some() => true,
+        400 | 422 => to_plain_text(&reply.body).to_ascii_lowercase().contains("csrf"),
+        _ => false,
     }
 }
