@@ -10,9 +10,9 @@ Examples:
   squall new go kafka --dir my-log
   squall new python worker                a task worker for squall run queue
   squall new typescript chat-client       a client for squall run chat
-  squall new cluster web                  a test of the web application in this directory
-  squall new cluster web --har app.har    the same, with requests that a browser has recorded
-  squall new cluster shop                 an example with its own operations and check
+  squall new cluster web                  a test of your web application
+  squall new cluster web --har app.har    with requests that a browser recorded
+  squall new cluster shop                 an example with its own check
   squall new cluster etcd                 a test of real servers
   squall new python adapter               a client for testing any other server";
 

@@ -26,6 +26,7 @@ const OPERATIONS_MAX: usize = 50;
 const NAME_CHARS_MAX: usize = 40;
 /// Maximum number of items that a note lists.
 const LISTED_MAX: usize = 5;
+const VERBS: [&str; 7] = ["add", "change", "create", "delete", "edit", "new", "update"];
 const LOGOUT_NAMES: [&str; 2] = ["logout", "signout"];
 const SIGNUP_NAMES: [&str; 3] = ["signup", "register", "registration"];
 
@@ -198,7 +199,8 @@ impl<'r> Drafter<'r> {
         }
     }
 
-    /// Returns the last segment of a path that is neither an id nor a secret.
+    /// Returns the last segment of a path that is neither an id nor a secret. A common verb gets
+    /// the one before it too.
     fn last_word(&self, path: &str) -> String {
         let is_word = |segment: &&str| {
             segment.starts_with(char::is_alphabetic)
@@ -206,7 +208,11 @@ impl<'r> Drafter<'r> {
                 && !secrets::is_secret("", segment, self.exchanges)
                 && self.credentials.iter().all(|(secret, _)| secret != segment)
         };
-        identifier(path.rsplit('/').find(is_word).unwrap_or("home"))
+        let mut words = path.rsplit('/').filter(is_word);
+        match (words.next().unwrap_or("home"), words.next()) {
+            (verb, Some(noun)) if VERBS.contains(&verb) => identifier(&format!("{noun}_{verb}")),
+            (word, _) => identifier(word),
+        }
     }
 
     fn choose_name(&self, exchange: &Exchange, path: &str) -> String {
@@ -301,8 +307,15 @@ impl<'r> Drafter<'r> {
             let names = Vec::from_iter(self.variables.iter().cloned()).join(", ");
             notes.push(format!("Credentials were not copied. Set these variables: {names}."));
         }
+        if has_login {
+            notes.push(
+                "The test starts without data, so the key first must create the account."
+                    .to_owned(),
+            );
+        }
         if self.has_fixed_ids {
-            let text = "Some requests have the ids of existing data, which setup must create.";
+            let text =
+                "Some requests have the ids of existing data, which the key first must create.";
             notes.push(text.to_owned());
         }
         notes
@@ -333,7 +346,7 @@ fn find_new_id(exchange: &Exchange) -> Option<(String, Value, Value)> {
     });
     if let Some((path, id)) = ids.into_iter().min_by_key(|(path, _)| path.matches('.').count()) {
         let pointer = json!(format!("/{}", path.replace('.', "/")));
-        let collection = own.iter().rfind(|word| !["add", "create", "new"].contains(word));
+        let collection = own.iter().rfind(|word| !VERBS.contains(word));
         let collection = (*collection.unwrap_or(&"")).to_owned();
         return is_new(&crate::to_plain_text(id)).then(|| (collection, id.clone(), pointer));
     }

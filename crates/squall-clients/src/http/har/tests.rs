@@ -71,7 +71,7 @@ fn forms_get_their_pages_and_ids_come_from_redirects() {
     );
     assert_eq!(tables["http"]["get_posts"], json!({ "ask": "GET /posts/{post_id}/", "200": {} }));
     let operations = json!({
-        "get_new": { "read_only": true },
+        "get_posts_new": { "read_only": true },
         "post_posts": {},
         "get_posts": { "args": { "post_id": { "from": "post_posts.id" } }, "read_only": true },
         "get_authors": { "args": { "author_id": [7] }, "read_only": true },
