@@ -4,7 +4,7 @@ use std::path::Path;
 
 use squall_terminal::exit::{Cause, Failure};
 use squall_terminal::out::escape_for_display;
-use squall_world::exception::stack_traces::{StackTrace, StackTraceScanner};
+use squall_world::exception::stack_traces::{StackTrace, StackTraceScanner, is_heading};
 
 use crate::logs::{MARKER_PREFIX, read_file_range};
 use crate::sessions::Connector;
@@ -35,7 +35,11 @@ impl LogExcerpt {
 
         let mut scanner = StackTraceScanner::new(project);
         let mut plain = Vec::from_iter(text.lines().filter(|line| !scanner.scan_line(line, 0)));
-        plain.retain(|line| !line.trim().is_empty() && !line.starts_with(MARKER_PREFIX));
+        let last = scanner.traces().last();
+        plain.retain(|line| {
+            let is_filler = line.trim().is_empty() || line.starts_with(MARKER_PREFIX);
+            !is_filler && !is_heading(line) && last.is_none_or(|trace| trace.message != *line)
+        });
 
         // Each failed request may have logged the same lines.
         let shape = |line: &str| line.replace(|c: char| c.is_ascii_digit(), "");
@@ -46,7 +50,7 @@ impl LogExcerpt {
                 lines.insert(0, line);
             }
         }
-        Self { exception: scanner.traces().last().map(StackTrace::describe), lines }
+        Self { exception: last.map(StackTrace::describe), lines }
     }
 }
 
@@ -67,7 +71,8 @@ pub(crate) fn add_server_logs(failure: Failure, connector: &Connector) -> Failur
         if let Some(exception) = exception {
             text.push_str(&format!("\n{name} logged {}", escape_for_display(&exception)));
             has_exception = true;
-        } else if node.machine.port.is_some() && !lines.is_empty() {
+        }
+        if node.machine.port.is_some() && !lines.is_empty() {
             text.push_str(&format!("\nthe log of {name} ends with:"));
             text.extend(lines.iter().map(|line| format!("\n  {}", escape_for_display(line))));
         }

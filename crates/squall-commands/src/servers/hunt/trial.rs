@@ -48,7 +48,7 @@ pub(super) fn describe(run: &ServerRun, dir: PathBuf) -> FailedTrial {
         let LogExcerpt { exception, mut lines, .. } = LogExcerpt::read(&log, &project);
 
         // Replicas log the same lines, and a database logs mostly routine.
-        let is_quoted = run.plan.is_target(node) && !has_quoted_target && exception.is_none();
+        let is_quoted = run.plan.is_target(node) && !has_quoted_target;
         lines.retain(|_| is_quoted);
         lines.extend(exception.filter(|text| logs.iter().all(|(_, known)| known != text)));
         has_quoted_target |= run.plan.is_target(node) && !lines.is_empty();
