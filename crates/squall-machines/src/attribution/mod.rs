@@ -73,10 +73,19 @@ pub(crate) enum StrandId {
 #[derive(Clone, Debug)]
 pub(crate) struct Strand {
     pub(crate) id: StrandId,
-    /// The function and the instruction of each frame, outermost first, if they are known.
-    pub(crate) path: Vec<(u64, u64)>,
+    /// Its frames, outermost first, if they are known.
+    pub(crate) path: Vec<FrameState>,
     /// Whether it only performs one step of the strand that waits for it.
     pub(crate) is_helper: bool,
+}
+
+/// The state of one frame of a stack.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct FrameState {
+    pub(crate) function: u64,
+    pub(crate) instruction: u64,
+    /// A hash of the addresses of its variables' values.
+    pub(crate) variables: u64,
 }
 
 /// The work that a callback of an event loop continues.
@@ -109,7 +118,7 @@ struct Transfer {
     at: usize,
     request: usize,
     is_read: bool,
-    path: Vec<(u64, u64)>,
+    path: Vec<FrameState>,
 }
 
 /// The events of one strand, in order.

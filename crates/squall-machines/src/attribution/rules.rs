@@ -1,8 +1,6 @@
 //! The conditions under which a strand's call belongs to a request.
 
-use std::cmp::Ordering;
-
-use super::{Request, Strand, StrandId, Timeline, Transfer};
+use super::{FrameState, Request, Strand, StrandId, Timeline, Transfer};
 
 /// This many of a strand's earlier transfers are searched for a request that is still open.
 const LOOK_BACK_MAX: usize = 64;
@@ -32,30 +30,17 @@ impl Timeline {
         }
 
         served_in_turn(last, after, requests)
-            .or_else(|| self.only_request(strand, last, requests))
+            .or_else(|| self.only_request(strand, requests))
             .or_else(|| self.next_job(at, strand, after, requests))
+            .or_else(|| self.finished_job(at, strand, before, requests))
     }
 
-    /// Returns the request of a strand that was created for it, as the task of an ASGI server is.
-    fn only_request(
-        &self,
-        strand: &Strand,
-        last: Option<&Transfer>,
-        requests: &[Request],
-    ) -> Option<usize> {
-        let response = self.transfers.last().filter(|transfer| !transfer.is_read)?;
-        let request = response.request;
+    /// Returns the request of a task that was created for it, as that of an ASGI server is.
+    fn only_request(&self, strand: &Strand, requests: &[Request]) -> Option<usize> {
+        let request = self.transfers.last().filter(|transfer| !transfer.is_read)?.request;
         let is_only = self.transfers.iter().all(|transfer| transfer.request == request);
         let is_new = self.calls.first().is_some_and(|first| *first > requests[request].read_at);
-
-        // A pool's thread may run an unrelated job after its only response.
-        let is_same_job = match strand.id {
-            StrandId::Task(..) => true,
-            _ => last.is_some_and(|last| {
-                !last.is_read && compare_paths(&last.path, &strand.path) == Some(Ordering::Less)
-            }),
-        };
-        (is_only && is_new && is_same_job).then_some(request)
+        (matches!(strand.id, StrandId::Task(..)) && is_only && is_new).then_some(request)
     }
 
     /// Returns the request that the strand answers next, if a dispatcher has read it.
@@ -70,7 +55,8 @@ impl Timeline {
         let is_waiting = |transfer: &Transfer| requests[transfer.request].read_at < at;
 
         // Work that follows the previous response appears later in the code than a response does.
-        let precedes = compare_paths(&strand.path, &response.path) == Some(Ordering::Less);
+        let precedes = find_fork(&strand.path, &response.path)
+            .is_some_and(|(call, response)| call.instruction < response.instruction);
 
         // A strand that works in batches answers several requests without a call between them.
         let following = after.iter().find(|transfer| transfer.request != response.request);
@@ -79,6 +65,31 @@ impl Timeline {
             is_waiting(following) && next_call.is_none_or(|call| *call > following.at)
         });
         (is_waiting(response) && precedes && !may_be_batch).then_some(response.request)
+    }
+
+    /// Returns the request that the strand has answered, if it is still in the same function call.
+    fn finished_job(
+        &self,
+        at: usize,
+        strand: &Strand,
+        before: &[Transfer],
+        requests: &[Request],
+    ) -> Option<usize> {
+        let response = before.last().filter(|transfer| !transfer.is_read)?;
+        let (call, answer) = find_fork(&strand.path, &response.path)?;
+        let mut own = before.iter().rev().take_while(|own| own.request == response.request);
+        let reads_requests = own.any(|transfer| transfer.is_read);
+
+        // The objects of a job that has arrived since then may have the same addresses.
+        let later = &requests[requests.partition_point(|request| request.read_at < response.at)..];
+        let next = self.transfers.get(before.len()).map(|next| requests[next.request].read_at);
+        let may_be_next_job = later
+            .iter()
+            .take_while(|request| request.read_at < at)
+            .any(|request| request.answered_at.is_none() || next == Some(request.read_at));
+
+        let follows = reads_requests || answer.instruction < call.instruction && !may_be_next_job;
+        (follows && call.variables == answer.variables).then_some(response.request)
     }
 }
 
@@ -98,17 +109,22 @@ fn served_in_turn(
     is_served.then_some(request)
 }
 
-/// Orders two stacks by their instructions in the innermost function that they share. They have no
-/// order if one instruction has called two functions, as a pool does for two jobs.
-fn compare_paths(first: &[(u64, u64)], second: &[(u64, u64)]) -> Option<Ordering> {
-    // A suspended `await` is at another instruction than a running one.
-    let is_shared = |depth: usize| {
-        let callee = |path: &[(u64, u64)]| path.get(depth + 1).map(|frame| frame.0);
-        let distance = first[depth].1.abs_diff(second[depth].1);
-        first[depth].0 == second[depth].0
-            && (distance == 0 || distance <= AWAIT_BYTES_MAX && callee(first) == callee(second))
-    };
-    let depth = (0..first.len().min(second.len())).find(|depth| !is_shared(*depth))?;
-    let (own, other) = (first[depth], second[depth]);
-    (own.0 == other.0).then(|| own.1.cmp(&other.1))
+/// Returns the two states of the frame at which two stacks part, if they can be those of one job.
+/// They cannot if an outer frame has other variables, or has called another function.
+fn find_fork(first: &[FrameState], second: &[FrameState]) -> Option<(FrameState, FrameState)> {
+    for (depth, (own, other)) in first.iter().zip(second).enumerate() {
+        if own.function != other.function {
+            return None;
+        }
+
+        // A suspended `await` is at another instruction than a running one.
+        let callee = |path: &[FrameState]| path.get(depth + 1).map(|frame| frame.function);
+        let distance = own.instruction.abs_diff(other.instruction);
+        if distance > AWAIT_BYTES_MAX || distance > 0 && callee(first) != callee(second) {
+            return Some((*own, *other));
+        } else if own.variables != other.variables {
+            return None;
+        }
+    }
+    None
 }

@@ -1,6 +1,6 @@
 use squall_kernel::CallEffect;
 
-use super::{Attribution, Executor, Owner, Strand, StrandId, Tracker};
+use super::{Attribution, Executor, FrameState, Owner, Strand, StrandId, Tracker};
 
 const DISPATCHER: StrandId = StrandId::Thread(1);
 const THREAD: StrandId = StrandId::Thread(2);
@@ -13,31 +13,42 @@ const CLEAN_UP: u64 = 30;
 struct Machine {
     tracker: Tracker,
     calls: Vec<Option<usize>>,
-}
-
-fn executor(ids: &[StrandId], instruction: u64) -> Executor {
-    let strand = |id: &StrandId| Strand { path: vec![(7, instruction)], ..Strand::new(*id) };
-    Executor::Strands(ids.iter().map(strand).collect())
+    /// The variables of the worker's loop.
+    job: u64,
 }
 
 impl Machine {
+    fn executor(&self, ids: &[StrandId], instruction: u64) -> Executor {
+        let path = vec![
+            FrameState { function: 1, instruction: 0, variables: self.job },
+            FrameState { function: 2, instruction, variables: 0 },
+        ];
+        let strand = |id: &StrandId| Strand { path: path.clone(), ..Strand::new(*id) };
+        Executor::Strands(ids.iter().map(strand).collect())
+    }
+
+    const fn take_job(&mut self) -> &mut Self {
+        self.job += 1;
+        self
+    }
+
     fn read(&mut self, id: StrandId, end: u64) -> &mut Self {
         let mut effect = CallEffect::default();
         effect.accepted_end = end;
         effect.received_ns = 1;
-        self.tracker.add_transfer(&effect, Some(executor(&[id], 0)));
+        self.tracker.add_transfer(&effect, Some(self.executor(&[id], 0)));
         self
     }
 
     fn respond(&mut self, id: StrandId, end: u64) -> &mut Self {
         let mut effect = CallEffect::default();
         effect.accepted_end = end;
-        self.tracker.add_transfer(&effect, Some(executor(&[id], RESPOND)));
+        self.tracker.add_transfer(&effect, Some(self.executor(&[id], RESPOND)));
         self
     }
 
     fn call(&mut self, ids: &[StrandId], instruction: u64) -> &mut Self {
-        let call = self.tracker.add_call(&CallEffect::default(), executor(ids, instruction));
+        let call = self.tracker.add_call(&CallEffect::default(), self.executor(ids, instruction));
         self.calls.push(call);
         self
     }
@@ -56,7 +67,7 @@ impl Machine {
 fn a_thread_serves_the_request_that_it_has_read_even_if_it_crashes() {
     let mut machine = Machine::default();
     machine.read(THREAD, 1).call(&[THREAD], HANDLE).respond(THREAD, 1);
-    machine.call(&[THREAD], HANDLE).read(THREAD, 3).call(&[THREAD], HANDLE);
+    machine.take_job().call(&[THREAD], HANDLE).read(THREAD, 3).call(&[THREAD], HANDLE);
     assert_eq!(machine.ends(), [Some(1), None, Some(3)]);
 }
 
@@ -73,8 +84,11 @@ fn the_cleanup_of_a_job_does_not_belong_to_the_next_job() {
     let mut machine = Machine::default();
     machine.read(DISPATCHER, 1).read(DISPATCHER, 3);
     machine.call(&[THREAD], HANDLE).respond(THREAD, 1).call(&[THREAD], CLEAN_UP);
-    machine.call(&[THREAD], HANDLE).respond(THREAD, 3);
-    assert_eq!(machine.ends(), [Some(1), None, Some(3)]);
+
+    // A WSGI application's generator continues at an earlier instruction.
+    machine.call(&[THREAD], HANDLE);
+    machine.take_job().call(&[THREAD], HANDLE).respond(THREAD, 3);
+    assert_eq!(machine.ends(), [Some(1), Some(1), None, Some(3)]);
 }
 
 #[test]
@@ -100,5 +114,5 @@ fn the_thread_of_an_unknown_event_loop_owns_nothing() {
     let mut effect = CallEffect::default();
     effect.is_polled = true;
     machine.read(THREAD, 1);
-    assert_eq!(machine.tracker.add_call(&effect, executor(&[THREAD], HANDLE)), None);
+    assert_eq!(machine.tracker.add_call(&effect, machine.executor(&[THREAD], HANDLE)), None);
 }

@@ -75,7 +75,11 @@ impl Objects<'_> {
     pub(super) fn captured(&self, function: u64) -> Vec<u64> {
         let closure = self.object(function + self.layout.closure, "tuple");
         let cells = closure.map(|closure| self.items(closure)).unwrap_or_default();
-        cells.into_iter().filter_map(|cell| self.any_object(cell + CELL_VALUE)).collect()
+        cells.into_iter().filter_map(|cell| self.cell_value(cell)).collect()
+    }
+
+    pub(super) fn cell_value(&self, cell: u64) -> Option<u64> {
+        self.any_object(cell + CELL_VALUE).filter(|_| self.has_type(cell, "cell"))
     }
 
     /// Returns an instance's first attribute of a type. The instance must have such an attribute,

@@ -1,13 +1,14 @@
 //! Names the thread, greenlet or task that has made a call, and those that wait for it.
 
 use squall_kernel::CallEffect;
+use squall_node::hash_bytes;
 
 use super::super::process::Process;
 use super::Python;
 use super::layouts::Format;
 use super::objects::Objects;
 use super::tasks::{FUTURE, Waiter};
-use crate::attribution::{Strand, StrandId};
+use crate::attribution::{FrameState, Strand, StrandId};
 
 /// The stack of a greenlet begins in one of these.
 const GREENLET_DIRS: [&str; 2] = ["/gevent/", "/eventlet/"];
@@ -18,6 +19,8 @@ const WORKER_FILES: [&str; 2] = ["/anyio/_backends/_asyncio.py", "/aiosqlite/cor
 /// A pool's frames are among this many outermost ones, and a wait's among this many innermost.
 const POOL_FRAMES_MAX: usize = 8;
 const WAIT_FRAMES_MAX: usize = 4;
+/// The iterator of `Executor.map` has its list of futures among this many captured variables.
+const ITERATOR_CELLS: u64 = 6;
 /// Further strands that wait for each other are left out.
 const STRANDS_MAX: usize = 16;
 
@@ -77,30 +80,40 @@ impl Python {
             false => objects.only_waiter(objects.done_callbacks(future), future),
         };
 
-        let thread = waiter.is_none().then(|| self.thread_waiting_for(objects, future)).flatten();
-        strands[0].is_helper = waiter.is_some() || thread.is_some();
-        strands.extend(thread);
-        waiter
+        if waiter.is_some() {
+            strands.last_mut()?.is_helper = true;
+            return waiter;
+        }
+
+        // The waiting thread may itself be running a job.
+        let thread = self.thread_waiting_for(objects, future)?;
+        let frames = self.frames(objects.process, thread);
+        let id = StrandId::Thread(*self.thread_ids.get(&thread)?);
+        if objects.has_coroutine(&frames) || strands.len() == STRANDS_MAX {
+            return None;
+        }
+        strands.last_mut()?.is_helper = true;
+        strands.push(Strand { path: objects.path(&frames), ..Strand::new(id) });
+        self.waiter_of_job(objects, &frames, strands)
     }
 
-    /// Returns the only thread that is in a method of a future, such as `result`.
-    fn thread_waiting_for(&self, objects: Objects<'_>, future: u64) -> Option<Strand> {
+    /// Returns the only thread that waits for a future in `result`, or for a list of them in `map`.
+    fn thread_waiting_for(&self, objects: Objects<'_>, future: u64) -> Option<u64> {
         let process = objects.process;
-        let is_waiting = |frame: &u64| {
-            objects.any_object(frame + self.layout.frame.locals) == Some(future)
-                && objects.name_of(*frame).is_some_and(|name| name == "result")
+        let is_waiting = |frame: u64| {
+            let locals = frame + self.layout.frame.locals;
+            match objects.name_of(frame).as_deref() {
+                Some("result") => objects.any_object(locals) == Some(future),
+                Some("result_iterator") => objects.captured_lists(frame).contains(&future),
+                _ => false,
+            }
         };
         let mut waiters = self.threads(process).filter(|thread| {
             let caller = |frame: &u64| process.word(frame + self.layout.frame.caller);
             let frames = std::iter::successors(self.innermost_frame(process, *thread), caller);
-            frames.take(WAIT_FRAMES_MAX).any(|frame| is_waiting(&frame))
+            frames.take(WAIT_FRAMES_MAX).any(is_waiting)
         });
-
-        let thread = waiters.next().filter(|_| waiters.next().is_none())?;
-        let frames = self.frames(process, thread);
-        let id = StrandId::Thread(*self.thread_ids.get(&thread)?);
-        let strand = Strand { path: objects.path(&frames), ..Strand::new(id) };
-        (!objects.has_coroutine(&frames)).then_some(strand)
+        waiters.next().filter(|_| waiters.next().is_none())
     }
 }
 
@@ -110,8 +123,8 @@ impl Objects<'_> {
         Some(Strand { path: self.path(frames), ..Strand::new(id) })
     }
 
-    /// Returns the code and the instruction of each frame, outermost first.
-    fn path(&self, frames: &[u64]) -> Vec<(u64, u64)> {
+    /// Returns the state of each frame, outermost first.
+    fn path(&self, frames: &[u64]) -> Vec<FrameState> {
         let position = |frame: &u64| {
             // A call from C leaves a frame without code.
             let code = self.object(frame + self.layout.frame.code, "code")?;
@@ -120,7 +133,10 @@ impl Objects<'_> {
                 Format::Locations(_) => self.process.word(field)?,
                 Format::Increments | Format::Ranges => self.process.u32(field)?.into(),
             };
-            Some((code, instruction))
+            let count = self.process.u32(code + self.layout.code.local_count)?;
+            let locals =
+                self.process.bytes(frame + self.layout.frame.locals, 8 * u64::from(count))?;
+            Some(FrameState { function: code, instruction, variables: hash_bytes(&locals) })
         };
         frames.iter().rev().filter_map(position).collect()
     }
@@ -145,6 +161,15 @@ impl Objects<'_> {
         } else {
             None
         }
+    }
+
+    /// Returns the first items of the lists that the frame of `result_iterator` has captured.
+    fn captured_lists(&self, frame: u64) -> Vec<u64> {
+        // The captured variables follow the local ones.
+        let first = frame + self.layout.frame.locals + 8 * self.local_count(frame).unwrap_or(0);
+        let cells = self.array(first, ITERATOR_CELLS).into_iter();
+        let values = cells.filter_map(|cell| self.cell_value(cell));
+        values.flat_map(|list| self.items(list)).collect()
     }
 
     fn local_count(&self, frame: u64) -> Option<u64> {
