@@ -11,20 +11,24 @@ use std::collections::BTreeMap;
 
 use super::heap::{Heap, Type};
 use super::promises::Waiter;
-use super::{FRAME_CONTEXT, FRAME_OFFSET, Frame, POOL_FILE, file_of, is_own_file};
+use super::{
+    FRAME_CONTEXT, FRAME_OFFSET, FRAME_RECEIVER, Frame, POOL_FILE, QUERY_FILE, file_of, is_in_pool,
+    is_own_file,
+};
 use crate::attribution::{Continuation, Executor};
 
-/// The distance of a frame's number of arguments below its pointer, and of its receiver above it.
+/// The distance of a frame's number of arguments below its pointer.
 const FRAME_ARGUMENT_COUNT: u64 = 24;
-const FRAME_RECEIVER: u64 = 16;
-/// node-postgres sends each query in a method of that query.
-const QUERY_FILE: &str = "/pg/lib/query.js";
+/// `node:http` sends a request once its socket is connected or free.
+const SOCKET_FILE: &str = "node:net";
 /// From version 5, node-redis sends all commands of one turn of the event loop together.
 const REDIS_FILE: &str = "/@redis/client/dist/lib/client/index.js";
 
 /// Further arguments and registers of a frame are not searched.
 const ARGUMENTS_MAX: u64 = 8;
 const REGISTERS_MAX: usize = 256;
+/// A larger frame is not that of the built-in function which runs a promise's callback.
+const JOB_FRAME_BYTES_MAX: u64 = 128;
 /// A search that visits more promises has no result, and neither has a longer queue of commands.
 const PROMISES_MAX: usize = 128;
 const COMMANDS_MAX: usize = 256;
@@ -76,10 +80,15 @@ impl Search<'_> {
             } else if file.ends_with(POOL_FILE) {
                 return self.pooled_query(frame.function);
             } else if file.ends_with(QUERY_FILE) {
-                let query = heap.object(frame.pointer + FRAME_RECEIVER, Type::Plain);
-                let field = query.and_then(|query| heap.property(query, "callback"));
-                let callback = field.and_then(|field| heap.object(field, Type::Function));
-                callback.map(|callback| self.callback(callback)).unwrap_or_default()
+                match heap.query_callback(frame) {
+                    Some(closure) if is_in_pool(heap, closure) => {
+                        return self.pooled_query(closure);
+                    }
+                    Some(callback) => self.callback(callback),
+                    None => Found::new(),
+                }
+            } else if file == SOCKET_FILE {
+                self.outgoing_request(frame).unwrap_or_default()
             } else if file.starts_with('/') {
                 self.frame_variables(frame)
             } else {
@@ -95,8 +104,42 @@ impl Search<'_> {
             }
         }
 
-        // An `async` function that a timer has called has not reached its first `await`.
-        [rivals, Vec::from_iter(outermost_call.map(Continuation::Detached))].concat()
+        // The outermost function is the callback of a `then`, or else of a timer or an event.
+        let result = frames.last().zip(files.last()).filter(|(_, file)| file.starts_with('/'));
+        let result = result.and_then(|(frame, _)| self.promise_of_job(frame));
+        let mut found = result.map(|promise| self.promise(promise)).unwrap_or_default();
+        if found.is_empty() {
+            found.extend(outermost_call.map(Continuation::Detached));
+        }
+        [found, rivals].concat()
+    }
+
+    /// Returns the promise that the result of a `then`'s callback will settle. The built-in function
+    /// that has called the callback keeps that promise in its own frame.
+    fn promise_of_job(&self, callback: &Frame) -> Option<u64> {
+        let heap = self.heap;
+        let end = heap.process.word(callback.pointer)?;
+        if end > callback.pointer + JOB_FRAME_BYTES_MAX {
+            return None;
+        }
+        let slots = (callback.pointer + FRAME_RECEIVER..end).step_by(8);
+        let promises = slots.filter_map(|slot| heap.object(slot, Type::Promise));
+        let mut pending = promises.filter(|promise| heap.is_pending(*promise));
+
+        let first = pending.next()?;
+        pending.all(|other| other == first).then_some(first)
+    }
+
+    /// Searches from the listener for the response to the HTTP request that a socket is sending.
+    fn outgoing_request(&mut self, frame: &Frame) -> Option<Found> {
+        let heap = self.heap;
+        let socket = heap.object(frame.pointer + FRAME_RECEIVER, Type::Plain)?;
+        let listeners = heap.member(heap.member(socket, "_httpMessage")?, "_events")?;
+        let field = heap.property(listeners, "response")?;
+
+        // `once` wraps its listener.
+        let wrapped = heap.property(heap.any_object(field)?, "listener");
+        Some(self.callback(heap.object(wrapped.unwrap_or(field), Type::Function)?))
     }
 
     fn frame_variables(&mut self, frame: &Frame) -> Found {
@@ -117,10 +160,10 @@ impl Search<'_> {
         calls.find(|call| call.function == frame.function).map(|call| call.call)
     }
 
-    /// Searches from the closure in which node-postgres's pool sends a query.
+    /// Searches from a closure with which node-postgres's pool sends a query.
     fn pooled_query(&mut self, closure: u64) -> Found {
         let heap = self.heap;
-        heap.captured(closure).flat_map(|callback| self.callback(callback)).collect()
+        heap.pool_callbacks(closure).flat_map(|callback| self.callback(callback)).collect()
     }
 
     /// Returns the owners of the commands that a node-redis client has sent and not seen answered.
@@ -187,15 +230,20 @@ impl Search<'_> {
 
         let heap = self.heap;
         let mut all = Found::new();
+        let mut after_catch = Found::new();
         for reaction in heap.reactions(promise) {
-            let mut found: Found =
+            let found: Found =
                 reaction.handlers.iter().flat_map(|handler| self.callback(*handler)).collect();
-            if found.is_empty()
-                && let Some(derived) = reaction.derived
-            {
-                found = self.promise(derived);
+            match reaction.derived.filter(|_| found.is_empty()) {
+                Some(derived) if reaction.is_catch => after_catch.extend(self.promise(derived)),
+                Some(derived) => all.extend(self.promise(derived)),
+                None => all.extend(found),
             }
-            all.extend(found);
+        }
+
+        // A lock that is a chain of promises passes to its next holder through a `catch`.
+        if all.is_empty() {
+            all = after_catch;
         }
         all.dedup();
         self.promises.insert(promise, all.clone());

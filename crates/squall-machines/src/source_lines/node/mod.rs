@@ -21,12 +21,13 @@ use super::{Detected, FRAMES_MAX, Runtime, SourceLine, Stack, UnsupportedRuntime
 use crate::attribution::Executor;
 use crate::command::Modules;
 
-/// The distances of a frame's slots below its pointer, and of the return address above it.
+/// The distances of a frame's slots below its pointer, and of the others above it.
 const FRAME_CONTEXT: u64 = 8;
 const FRAME_FUNCTION: u64 = 16;
 const FRAME_BYTECODE: u64 = 32;
 const FRAME_OFFSET: u64 = 40;
 const RETURN_ADDRESS: u64 = 8;
+const FRAME_RECEIVER: u64 = 16;
 /// A call from C++ into JavaScript has this in place of a context.
 const ENTRY_MARKER: u64 = 2;
 const SCRIPT_SOURCE: u64 = 8;
@@ -36,6 +37,8 @@ const NATIVE_BYTES_MAX: u64 = 64 << 10;
 /// node-postgres's pool sends a query once a connection is free, possibly within another request's
 /// `release`. Only the query's callback leads to its caller.
 const POOL_FILE: &str = "/pg-pool/index.js";
+/// node-postgres sends each query in a method of that query, once its connection is ready.
+const QUERY_FILE: &str = "/pg/lib/query.js";
 
 struct Node {
     layout: Layout,
@@ -136,14 +139,18 @@ impl Node {
         let frames = self.script_frames(process, effect, &maps)?;
 
         let heap = Heap { process, layout: &self.layout };
-        for Frame { pointer: frame, callee, function } in frames {
+        let mut query_callback = None;
+        for whole @ Frame { pointer: frame, callee, function } in frames {
             if let Some(call) = heap.resumed_by(function) {
                 return Some(call.promise);
             }
 
             let file = file_of(&heap, function).unwrap_or_default();
             if file.ends_with(POOL_FILE) {
-                return heap.promise_of_callback(function);
+                return heap.promise_of_callbacks(heap.pool_callbacks(function));
+            } else if file.ends_with(QUERY_FILE) {
+                query_callback = heap.query_callback(&whole).or(query_callback);
+                continue;
             } else if !is_own_file(&file) {
                 continue;
             }
@@ -158,7 +165,13 @@ impl Node {
             };
             self.lines.add(&heap, function, position, stack)?;
         }
-        None
+
+        // The query has waited for a new connection, or for an earlier query.
+        let callback = query_callback.filter(|_| stack.lines.is_empty())?;
+        match is_in_pool(&heap, callback) {
+            true => heap.promise_of_callbacks(heap.pool_callbacks(callback)),
+            false => heap.promise_of_callbacks([callback].into_iter()),
+        }
     }
 }
 
@@ -183,6 +196,10 @@ fn file_of(heap: &Heap<'_>, function: u64) -> Option<String> {
         Some(path) => Some(percent_encoding::percent_decode_str(path).decode_utf8().ok()?.into()),
         None => Some(name),
     }
+}
+
+fn is_in_pool(heap: &Heap<'_>, function: u64) -> bool {
+    file_of(heap, function).is_some_and(|file| file.ends_with(POOL_FILE))
 }
 
 fn is_own_file(file: &str) -> bool {

@@ -2,6 +2,7 @@
 
 use super::super::FRAMES_MAX;
 use super::heap::{ARRAY_DATA, ARRAY_LENGTH, Heap, Type};
+use super::{FRAME_RECEIVER, Frame};
 
 /// The slot of a built-in closure's context that holds its promise or its suspended call.
 const CONTEXT_TARGET: u64 = 32;
@@ -43,6 +44,8 @@ pub(super) struct Reaction {
     pub(super) handlers: Vec<u64>,
     /// The promise that `then` has returned.
     pub(super) derived: Option<u64>,
+    /// Whether it only handles a rejection.
+    pub(super) is_catch: bool,
 }
 
 impl Heap<'_> {
@@ -82,12 +85,14 @@ impl Heap<'_> {
         None
     }
 
+    pub(super) fn is_pending(&self, promise: u64) -> bool {
+        self.integer(promise + PROMISE_FLAGS).is_some_and(|flags| flags & STATUS_MASK == 0)
+    }
+
     /// Returns the reactions of a pending promise.
     pub(super) fn reactions(&self, promise: u64) -> impl Iterator<Item = Reaction> {
-        let is_pending =
-            self.integer(promise + PROMISE_FLAGS).is_some_and(|flags| flags & STATUS_MASK == 0);
         let link = |field| Some(self.any_object(field)? + self.layout.offsets.reaction_next);
-        let first = link(promise + PROMISE_REACTIONS).filter(|_| is_pending);
+        let first = link(promise + PROMISE_REACTIONS).filter(|_| self.is_pending(promise));
 
         std::iter::successors(first, move |next| link(*next)).take(FRAMES_MAX).map(|next| {
             let handlers = [REACTION_HANDLER, REACTION_REJECT_HANDLER].into_iter();
@@ -96,6 +101,7 @@ impl Heap<'_> {
                     .filter_map(|offset| self.object(next + offset, Type::Function))
                     .collect(),
                 derived: self.object(next + REACTION_PROMISE, Type::Promise),
+                is_catch: self.object(next + REACTION_HANDLER, Type::Function).is_none(),
             }
         })
     }
@@ -118,9 +124,23 @@ impl Heap<'_> {
         })
     }
 
-    /// Returns the only promise that is settled by a callback which `function` has captured.
-    pub(super) fn promise_of_callback(&self, function: u64) -> Option<u64> {
-        let resolvers = self.captured(function).flat_map(|callback| self.captured(callback));
+    /// Returns the callback of the node-postgres query whose method has this frame.
+    pub(super) fn query_callback(&self, frame: &Frame) -> Option<u64> {
+        let query = self.object(frame.pointer + FRAME_RECEIVER, Type::Plain)?;
+        self.object(self.property(query, "callback")?, Type::Function)
+    }
+
+    /// Returns the functions in the two scopes around a closure of node-postgres's pool. The
+    /// callback of the query is one of them.
+    pub(super) fn pool_callbacks(&self, closure: u64) -> impl Iterator<Item = u64> {
+        let scopes = self.local_scopes(closure + self.layout.offsets.function_context);
+        let variables = scopes.into_iter().take(2).flat_map(|scope| self.variables(scope));
+        variables.filter_map(|field| self.object(field, Type::Function))
+    }
+
+    /// Returns the only promise that these callbacks settle.
+    pub(super) fn promise_of_callbacks(&self, callbacks: impl Iterator<Item = u64>) -> Option<u64> {
+        let resolvers = callbacks.flat_map(|callback| self.captured(callback));
         let mut promises = resolvers.filter_map(|it| self.target_of(it, Type::Promise));
 
         let first = promises.next()?;
