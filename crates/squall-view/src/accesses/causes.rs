@@ -77,6 +77,12 @@ impl<'a> Senders<'a> {
         let count = own.partition_point(|index| self.attempts[*index].start_ms <= sent_ms);
         let Some(position) = count.checked_sub(1) else { return Vec::new() };
 
+        // squall's own probes use a client's name, but are not in the trace.
+        let attempt = &self.attempts[own[position]];
+        if !attempt.may_continue && attempt.end_ms.is_some_and(|ms| ms < sent_ms) {
+            return Vec::new();
+        }
+
         let overlaps = |pair: &[usize]| {
             let [first, second] = [pair[0], pair[1]].map(|index| &self.attempts[index]);
             first.start_ms == second.start_ms || first.end_ms > Some(second.start_ms)
@@ -119,7 +125,9 @@ fn match_unknown_senders<'a>(
     for (index, cause) in causes.iter().enumerate() {
         match *cause {
             Some(Cause::Attempt(attempt)) => is_claimed[attempt] = true,
-            Some(Cause::Request(node, id)) if !callees.contains(node) => {
+            Some(Cause::Request(node, id))
+                if lines[index].sender.is_none() && !callees.contains(node) =>
+            {
                 handlers.entry((id, node)).or_default().push(index);
             }
             _ => {}
