@@ -3,6 +3,8 @@
 
 mod applications;
 #[cfg(target_os = "linux")]
+mod attribution;
+#[cfg(target_os = "linux")]
 mod browsers;
 mod clients;
 mod cluster_rules;
