@@ -194,6 +194,10 @@ impl<'r> Drafter<'r> {
             }
         }
         if is_new {
+            // A form that redirects when it is valid is shown again when it is not.
+            if matches!(exchange.body, Body::Form(_)) && matches!(status, 302 | 303) {
+                request.keys.push(("200".to_owned(), json!("refused")));
+            }
             request.keys.push((status.to_string(), result.into()));
             self.operations.push(Operation { name, route, is_read: exchange.is_read(), request });
         }

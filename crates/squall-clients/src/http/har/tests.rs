@@ -64,6 +64,7 @@ fn forms_get_their_pages_and_ids_come_from_redirects() {
     let credentials = json!({ "username": "{env.LOGIN_USER}", "password": "{env.LOGIN_PASSWORD}" });
     let login = json!([{ "ask": "POST /login", "page": "/login", "form": credentials }]);
     assert_eq!(tables["browser"], json!({ "login": login }));
+    assert_eq!(tables["http"]["post_posts"]["200"], "refused");
     assert_eq!(tables["http"]["post_posts"]["page"], "/posts/new");
     assert_eq!(
         tables["http"]["post_posts"]["form"],
