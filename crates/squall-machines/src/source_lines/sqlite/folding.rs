@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use super::super::CallSource;
 use super::Observer;
+use super::statements::Execution;
 use super::timeline::{Mark, Place, Timeline};
 use super::transactions::{Database, Transaction, Version};
 use crate::simulation::{Activity, ActivityKind, FileAction};
@@ -46,6 +47,9 @@ pub(crate) fn fold(
             let folder = Folder::new(&list, node, &log.timeline, path, database);
             folder.fold_transactions(load_start, &mut edits);
             folder.explain_losses(&mut edits);
+            for execution in log.executions.iter().filter(|own| *own.statement.path == **path) {
+                folder.fold_execution(execution, &mut edits);
+            }
         }
 
         for execution in log.executions {
@@ -138,6 +142,38 @@ impl<'a> Folder<'a> {
         operations.iter().filter(|index| self.operation(**index) == Some((action, suffix))).count()
     }
 
+    /// Returns whether the operations under one lock belong to several transactions, as they do
+    /// with `locking_mode = EXCLUSIVE`. A WAL then has no index.
+    fn spans_transactions(&self, operations: &[usize]) -> bool {
+        self.count(operations, FileAction::Sync, "") > 1
+            || !self.database.has_wal && self.count(operations, FileAction::Write, "-wal") > 0
+    }
+
+    /// Returns the operations under a transaction's lock, which a crash also releases.
+    fn operations_of(&self, transaction: &Transaction) -> &[usize] {
+        let index_of = |mark: Mark| Some(self.timeline.place_of(mark)?.index);
+        let start = index_of(transaction.began).unwrap_or(self.list.len());
+        let crash = || self.crashes.iter().copied().find(|crash| *crash >= start);
+        let end = transaction.ended.and_then(index_of).or_else(crash);
+        self.operations_in(start..end.unwrap_or(self.list.len()))
+    }
+
+    fn remove(&self, operations: &[usize], edits: &mut Edits) {
+        for &index in operations {
+            let file = self.list[index].file.as_ref();
+            edits.is_removed[index] |= file.is_some_and(|(action, _)| is_routine(*action));
+        }
+    }
+
+    /// Removes the operations that a recorded statement has made, even without any change of a lock.
+    fn fold_execution(&self, execution: &Execution, edits: &mut Edits) {
+        if let [Some(start), Some(end)] = execution.span.map(|mark| self.timeline.place_of(mark))
+            && execution.is_valid
+        {
+            self.remove(self.operations_in(start.index..end.index), edits);
+        }
+    }
+
     fn fold_transactions(&self, load_start: usize, edits: &mut Edits) {
         for transaction in &self.database.transactions {
             self.fold_transaction(transaction, load_start, edits);
@@ -159,19 +195,16 @@ impl<'a> Folder<'a> {
         load_start: usize,
         edits: &mut Edits,
     ) -> Option<()> {
-        let start = self.timeline.place_of(transaction.began)?.index;
         let ended = transaction.ended.and_then(|mark| self.timeline.place_of(mark));
-        let crash = self.crashes.iter().copied().find(|crash| *crash >= start);
-        let operations = self.operations_in(start..ended.map(|place| place.index).or(crash)?);
-
-        // With `locking_mode = EXCLUSIVE`, one lock covers many transactions.
-        if self.count(operations, FileAction::Sync, "") > 1 {
+        let operations = self.operations_of(transaction);
+        if self.spans_transactions(operations) {
             return None;
         }
+        self.remove(operations, edits);
+
         let mut pages = Vec::new();
         for &index in operations {
             let activity = &self.list[index];
-            edits.is_removed[index] = activity.file.as_ref().is_some_and(|file| is_routine(file.0));
             // A journal has the old contents of its pages.
             if let ActivityKind::FileOperation(_, bytes) = &activity.kind
                 && matches!(self.operation(index), Some((_, "" | "-wal")))
@@ -206,8 +239,12 @@ impl<'a> Folder<'a> {
         if self.database.data_path.is_none() {
             return;
         }
-        let syncs = self.operations.iter().filter_map(|index| self.operation(*index));
-        let is_synced = syncs.into_iter().any(|(action, _)| action == FileAction::Sync);
+        let mut actions = self.operations.iter().filter_map(|index| self.operation(*index));
+        let is_synced = actions.any(|(action, _)| action == FileAction::Sync);
+        let mut transactions = self.database.transactions.iter();
+        if transactions.any(|own| self.spans_transactions(self.operations_of(own))) {
+            return;
+        }
 
         let mut life_start = 0;
         for &crash in &self.crashes {
@@ -261,9 +298,7 @@ impl<'a> Folder<'a> {
     /// Returns whether a transaction has synced the database and then removed its journal. Only
     /// the return of that journal can undo it.
     fn was_fully_synced(&self, transaction: &Transaction) -> bool {
-        let index_of = |mark: Option<Mark>| Some(self.timeline.place_of(mark?)?.index);
-        let range = index_of(Some(transaction.began)).zip(index_of(transaction.ended));
-        let operations = self.operations_in(range.map_or(0..0, |(start, end)| start..end));
+        let operations = self.operations_of(transaction);
         self.count(operations, FileAction::Sync, "") == 1
             && self.count(operations, FileAction::Remove, "-journal") == 1
     }

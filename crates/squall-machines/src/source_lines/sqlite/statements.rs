@@ -28,7 +28,9 @@ pub(super) struct Execution {
     /// The moment at which it took effect, or at which it began if it has not returned.
     pub(super) executed: Mark,
     pub(super) returned: Option<Mark>,
-    /// Whether it is known to be complete as far as it goes; see [`Statements::abandon`].
+    /// The start of its first call, and the return from its latest one.
+    pub(super) span: [Mark; 2],
+    /// Whether all its calls have been seen; see [`Statements::abandon`].
     pub(super) is_valid: bool,
 }
 
@@ -294,6 +296,7 @@ impl Log {
             source,
             executed,
             returned: None,
+            span: [executed; 2],
             is_valid: true,
         });
         self.executions.len() - 1
@@ -309,8 +312,9 @@ impl Log {
     /// a call therefore shows in which order two statements have used the data, but the locks do.
     fn note_return(&mut self, call: &Call) -> Option<&mut SqliteResult> {
         let execution = &mut self.executions[call.execution?];
+        let now = self.timeline.mark();
+        execution.span[1] = now;
         if execution.returned.is_none() || call.committed.is_some() {
-            let now = self.timeline.mark();
             execution.executed = call.committed.or(call.released).unwrap_or(now);
             execution.returned = Some(now);
         }
