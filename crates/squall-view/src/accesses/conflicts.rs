@@ -1,7 +1,7 @@
 //! Finds the reads that another task's write has made stale.
 
 use super::AccessLog;
-use super::activity::{Activity, Outcome, Purpose, words};
+use super::activity::{Access, Activity, Outcome, Purpose, words};
 
 /// A read is compared with this many of the writes that follow it.
 const WRITES_MAX: usize = 256;
@@ -44,7 +44,9 @@ impl AccessLog {
                 let is_seen = *write < read && self.lines[*write].transaction == line.transaction;
                 !is_seen
                     && self.task_of(*write) != self.task_of(read)
-                    && line.read_changed_by(&self.lines[*write]).is_some()
+                    && line
+                        .read_changed_by(&self.lines[*write])
+                        .is_some_and(|access| !inserts_other_rows(&self.lines[*write], access))
             })?;
             self.complete(read, *other_write)
         };
@@ -127,6 +129,19 @@ impl AccessLog {
                 && is_write
         })
     }
+}
+
+/// Returns whether an insertion lists its rows, and none has a key of the `read`.
+///
+/// `INSERT OR REPLACE` has no keys, because any unique index may select a row that it removes. That
+/// such a row was the one of the read is possible, but was not observed.
+fn inserts_other_rows(write: &Activity, read: &Access) -> bool {
+    let has_word = |wanted: &str| words(&write.text).any(|word| word.eq_ignore_ascii_case(wanted));
+    write.site.starts_with("INSERT ")
+        && write.accesses.iter().all(|access| access.keys.is_empty())
+        && has_word("VALUES")
+        && !read.keys.is_empty()
+        && !read.key_words().any(has_word)
 }
 
 fn has_same_id(first: &Activity, second: &Activity) -> bool {

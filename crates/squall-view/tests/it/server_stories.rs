@@ -146,6 +146,32 @@ fn a_conflict_without_a_shared_key_does_not_claim_that_the_row_was_the_same() {
 }
 
 #[test]
+fn a_replacement_of_another_row_is_not_a_conflict() {
+    for (id, has_conflict) in [(3, true), (8, false)] {
+        let mut calls = lost_update("SELECT total FROM orders WHERE id = 3", "read orders id=3");
+        let replace = format!("INSERT OR REPLACE INTO orders (id, total) VALUES ({id}, 1)");
+        calls[4] = call(SECOND, 22, &replace, "write orders", "1 row");
+        let story = tell_calls(&calls, "");
+        assert_eq!(story.contains("conflict:"), has_conflict, "{story}");
+    }
+}
+
+#[test]
+fn an_earlier_write_on_a_shared_connection_is_not_a_conflict() {
+    let mut calls = lost_update("SELECT total FROM orders WHERE id = 3", "read orders id=3");
+    calls[0] = call(SECOND, 19, "UPDATE orders SET total = 1", "write orders id=3", "1 row");
+    calls[1] = held(call(FIRST, 20, "SELECT total FROM orders", "read orders id=3", "(1)"));
+    calls[2] = call(SECOND, 22, "COMMIT", "", "");
+    calls[2]["boundary"] = "commit".into();
+    calls.drain(3..5);
+    for call in &mut calls[..3] {
+        call["transaction"] = 19.into();
+    }
+    let story = tell_calls(&calls, "");
+    assert!(!story.contains("conflict:"), "{story}");
+}
+
+#[test]
 fn a_conflict_between_guessed_requests_is_not_stated() {
     let mut calls = lost_update("SELECT total FROM orders WHERE id = 3", "read orders id=3");
     calls[3..].iter_mut().for_each(forget_request);

@@ -76,10 +76,24 @@ fn a_lost_update_between_threads_or_processes_has_its_conflict() {
         let shell = project(&format!("{APP} {arguments}"), "racy", "recovery = 0");
         let ended = hunt(&shell, "--seed 1 --runs 8 --nemesis none");
         let report = Vec::from_iter(ended.assert_code(1).stdout.split_whitespace()).join(" ");
-        for part in ["SELECT n FROM counter WHERE id =", "read counter (id =", "at app.py:32"] {
+        for part in ["SELECT n FROM counter WHERE id =", "conflict: request-", "at app.py:32"] {
             assert!(report.contains(part), "no {part:?} in {}", ended.stdout);
         }
     }
+}
+
+#[test]
+#[ignore = "needs Python's sqlite3 with its symbols"]
+fn statements_under_one_exclusive_lock_neither_show_their_pages_nor_hide_the_shops_timeout() {
+    let shell = Shell::new();
+    shell.run("new cluster shop --dir .").assert_code(0);
+    let file = shell.read("cluster.toml").replace("run = \"", "run = \"BUG=fresh-key ");
+    fs::write(shell.path("test.toml"), file).unwrap();
+
+    let ended = hunt(&shell, "--seed 1 --runs 12");
+    ended.assert_code(1).assert_stdout_contains("INTO charges");
+    ended.assert_stdout_contains("log: will charge order");
+    assert!(!ended.stdout.contains(".db-wal"), "{}", ended.stdout);
 }
 
 /// Asserts that the activity lists as many lost commits as the application has lost receipts.

@@ -59,6 +59,15 @@ impl Story<'_> {
             (Some(_), []) => Reason::WritesEvidence,
             (_, [..]) => Reason::ServesRequest,
         };
+
+        // If a call between nodes was held up, SQLite's reads and commits would crowd that out.
+        if self.conflicts.is_empty() && self.activity.iter().any(|call| call.held) {
+            for (call, reason) in self.activity.iter().zip(&mut reasons) {
+                let is_local = call.kind == Kind::Call && !self.events.nodes.contains(&call.to);
+                reason.take_if(|reason| is_local && !call.writes() && *reason >= Reason::SameTask);
+            }
+        }
+
         let mut repetitions: SortedMap<String, Vec<(Reason, usize)>> = SortedMap::new();
         for (index, call) in self.activity.iter().enumerate() {
             if let Some(reason) = reasons[index].filter(|reason| *reason <= worst)
