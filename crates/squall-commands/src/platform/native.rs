@@ -84,8 +84,10 @@ pub(crate) fn run_servers_unsaved(plan: Plan) -> Result<Report, Failure> {
         return simulation::run(&mut plan, None, None);
     }
 
-    let scratch = simulation::Scratch::shared()?;
-    let logs = tempfile::TempDir::new_in(scratch.path())?;
+    // The scratch directory of simulations may be in `/dev/shm`, where nodes do not see it.
+    let logs = tempfile::TempDir::with_prefix("squall-")?;
+    let mut guard = spawn_cleanup_guard()?;
+    guard.register_dir(logs.path());
     let (world, servers) = crate::servers::start(&mut plan, logs.path())?;
     let mut report = run_world(world, &plan, None);
     servers.finish(&mut report);

@@ -74,6 +74,6 @@ def serve(link: socket.socket) -> None:
 marker = os.path.join(sys.argv[2], "started")
 has_restarted = os.path.exists(marker)
 open(marker, "w").close()
-listener = socket.create_server(("0.0.0.0", 8000), backlog=64)
+listener = socket.create_server((sys.argv[3], int(sys.argv[4])), backlog=64)
 while True:
     threading.Thread(target=serve, args=(listener.accept()[0],)).start()

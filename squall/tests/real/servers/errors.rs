@@ -12,7 +12,8 @@ fn forum(behavior: &str, settings: &str, statuses: &str) -> Shell {
     let shell = Shell::new();
     let file = format!(
         r#"{settings}
-nodes.app = {{ port = 8000, run = "exec python3 -S server.py {behavior} {{dir}}" }}
+nodes.app.port = 8000
+nodes.app.run = "exec python3 -S server.py {behavior} {{dir}} {{ip}} {{port}}"
 operations.reply.args = {{ post = "hot-key" }}
 [http.reply]
 ask = "POST /{{post}}"
@@ -72,6 +73,14 @@ fn an_error_that_needs_no_race_also_occurs_one_at_a_time() {
     assert_eq!(errors.as_array().unwrap().len(), 1, "{errors}");
     assert_eq!(errors[0]["one_at_a_time"], "same-error");
     assert!(errors[0]["what"].as_str().unwrap().ends_with(&place_of("raise KeyError")));
+}
+
+#[test]
+fn the_requests_are_also_repeated_one_at_a_time_in_real_time() {
+    let shell = forum("fails-on-repeats", SETTING, "");
+    let flags = "--time-limit 0.5 --rate 100 --recovery 0 --json";
+    let ended = super::run_cluster_test(&shell, &format!("test.toml {flags}"));
+    assert_eq!(ended.assert_code(1).verdict()["errors"][0]["one_at_a_time"], "same-error");
 }
 
 #[test]

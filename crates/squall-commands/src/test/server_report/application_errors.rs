@@ -1,7 +1,7 @@
 //! Explains an application's errors without faults, which are violations or only warnings.
 
 use serde_json::{Value, json};
-use squall_terminal::out::{escape_for_display, format_thousands, write_paragraph};
+use squall_terminal::out::{escape_for_display, format_thousands, print_stderr, write_paragraph};
 use squall_terminal::stop;
 use squall_workbench::CheckedRun;
 use squall_workbench::server_hunt::OneAtATime;
@@ -18,12 +18,18 @@ pub(crate) const SETTING_ADVICE: &str =
 
 /// If a run has errors, sends its requests again one at a time, and adds the result to its report.
 pub(crate) fn compare_errors(plan: &Plan, report: &mut Report) {
-    // The report is complete without the comparison, so a failure of that run is ignored.
-    if !stop::is_requested()
-        && let Some(sequential) = OneAtATime::plan(plan, report)
-        && let Ok(comparison) = run_servers_unsaved(sequential)
-    {
-        OneAtATime::record(report, &comparison);
+    let Some(sequential) = OneAtATime::plan(plan, report).filter(|_| !stop::is_requested()) else {
+        return;
+    };
+
+    // The report is complete without the comparison.
+    match run_servers_unsaved(sequential) {
+        Ok(comparison) => OneAtATime::record(report, &comparison),
+        Err(_) if stop::is_requested() => {}
+        Err(failure) => {
+            let why = escape_for_display(failure.summary());
+            print_stderr(&format!("squall: cannot repeat the requests one at a time: {why}"));
+        }
     }
 }
 
