@@ -8,7 +8,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use squall_clients::traffic::accesses::{self, Access, Boundary};
 use squall_clients::traffic::{Call, Decoder, Message, describe_payload, mask_secrets};
-use squall_machines::{Activity, ActivityKind, Attribution, Owner};
+use squall_machines::{Activity, ActivityKind, Attribution, Owner, SourceLine};
 use squall_terminal::secrets::mask_values_in_json;
 
 use crate::sources::Sources;
@@ -66,8 +66,12 @@ impl ActivityLog<'_> {
                 let mut line = self.describe_call(call);
                 self.add_accesses(&mut line, call, accesses::site(&all_calls, position));
                 databases.complete(&mut line, activity);
-                if let Some(owner) = self.owner_of(&all_calls[position..]) {
+                let (owner, code) = self.source_of(&all_calls[position..]).unwrap_or_default();
+                if let Some(owner) = owner {
                     self.add_owner(&mut line, owner, &connections);
+                }
+                if !code.is_empty() {
+                    line["code"] = sources.describe(self.name(activity.node), code);
                 }
                 lines.push(line);
             }
@@ -109,17 +113,21 @@ impl ActivityLog<'_> {
         calls.iter().filter_map(number).collect()
     }
 
-    /// Returns the work that has made the first of these calls.
-    fn owner_of(&self, calls: &[Call]) -> Option<&Owner> {
+    /// Returns the owner of the first of these calls, and its lines if it is part of a batch.
+    fn source_of(&self, calls: &[Call]) -> Option<(Option<&Owner>, &[SourceLine])> {
         let attribution = |call: &Call| self.list[call.request.sent].attribution.as_ref();
-        let own = attribution(&calls[0])?;
-        match own {
-            Attribution::Whole(owner) => Some(owner),
-            Attribution::Batch { owners, .. } => {
-                let is_in_batch =
-                    |call: &&Call| call.from == calls[0].from && attribution(call) == Some(own);
-                let remaining = calls.iter().take_while(is_in_batch).count();
-                owners[owners.len().checked_sub(remaining)?].as_ref()
+        match attribution(&calls[0])? {
+            Attribution::Whole(owner) => Some((Some(owner), &[])),
+            Attribution::Batch { write, owners, lines } => {
+                let is_in_batch = |call: &&Call| {
+                    let Some(Attribution::Batch { write: own, .. }) = attribution(call) else {
+                        return false;
+                    };
+                    (call.from, own) == (calls[0].from, write)
+                };
+                let position =
+                    owners.len().checked_sub(calls.iter().take_while(is_in_batch).count())?;
+                Some((owners[position].as_ref(), lines.get(position).map_or(&[], Vec::as_slice)))
             }
             _ => None,
         }

@@ -16,6 +16,8 @@ use std::collections::BTreeMap;
 
 use squall_kernel::CallEffect;
 
+use crate::SourceLine;
+
 /// After this many transfers and calls, a machine's further calls have no owner.
 const EVENTS_MAX: usize = 1 << 20;
 
@@ -31,6 +33,8 @@ pub enum Attribution {
         write: usize,
         /// The owners of the latest calls on the connection, ending with the last one in the write.
         owners: Vec<Option<Owner>>,
+        /// The application's lines behind the same calls.
+        lines: Vec<Vec<SourceLine>>,
     },
 }
 
@@ -103,7 +107,10 @@ pub(crate) enum Executor {
     Strands(Vec<Strand>),
     Callback(Continuation),
     /// See [`Attribution::Batch`].
-    Batch(Vec<Option<Continuation>>),
+    Batch {
+        continuations: Vec<Option<Continuation>>,
+        lines: Vec<Vec<SourceLine>>,
+    },
 }
 
 struct Request {
@@ -231,12 +238,12 @@ impl Tracker {
             Executor::Callback(continuation) => {
                 Call::Known(Attribution::Whole(self.owner_of(process, continuation)?))
             }
-            Executor::Batch(continuations) if effect.is_whole_write => {
+            Executor::Batch { continuations, lines } if effect.is_whole_write => {
                 let owner = |continuation: Option<_>| self.owner_of(process, continuation?);
                 let owners = continuations.into_iter().map(owner).collect();
-                Call::Known(Attribution::Batch { write: at, owners })
+                Call::Known(Attribution::Batch { write: at, owners, lines })
             }
-            Executor::Batch(_) => return None,
+            Executor::Batch { .. } => return None,
         };
         self.calls.push(call);
         Some(self.calls.len() - 1)

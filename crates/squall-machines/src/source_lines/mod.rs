@@ -73,6 +73,8 @@ struct Stack<'a> {
     files: &'a mut SourceFiles,
     cwd: &'a Path,
     lines: Vec<SourceLine>,
+    /// The lines of each call, if a client sends those of several callers together.
+    batch: Vec<Vec<SourceLine>>,
 }
 
 impl Stack<'_> {
@@ -217,7 +219,7 @@ impl LineReader {
 
         // The kernel keeps the root as an empty path.
         let cwd = &Path::new("/").join(files::to_path(&effect.cwd));
-        let mut stack = Stack { files: &mut self.files, cwd, lines: Vec::new() };
+        let mut stack = Stack { files: &mut self.files, cwd, lines: Vec::new(), batch: Vec::new() };
         if let Some(Program { process, runtime }) = &mut program {
             runtime.walk(process, effect, &mut stack);
         }
@@ -230,7 +232,10 @@ impl LineReader {
         if stack.lines.is_empty() && !is_call {
             return None;
         }
-        let executor = identify(program, effect);
+        let mut executor = identify(program, effect);
+        if let Some(Executor::Batch { lines, .. }) = &mut executor {
+            *lines = stack.batch;
+        }
         let call = executor.and_then(|executor| self.tracker.add_call(effect, executor));
         Some(CallSource { lines: stack.lines, call })
     }

@@ -13,7 +13,7 @@ use super::heap::{Heap, Type};
 use super::promises::Waiter;
 use super::{
     FRAME_CONTEXT, FRAME_OFFSET, FRAME_RECEIVER, Frame, POOL_FILE, QUERY_FILE, file_of, is_in_pool,
-    is_own_file,
+    is_own_file, redis,
 };
 use crate::attribution::{Continuation, Executor};
 
@@ -21,17 +21,14 @@ use crate::attribution::{Continuation, Executor};
 const FRAME_ARGUMENT_COUNT: u64 = 24;
 /// `node:http` sends a request once its socket is connected or free.
 const SOCKET_FILE: &str = "node:net";
-/// From version 5, node-redis sends all commands of one turn of the event loop together.
-const REDIS_FILE: &str = "/@redis/client/dist/lib/client/index.js";
 
 /// Further arguments and registers of a frame are not searched.
 const ARGUMENTS_MAX: u64 = 8;
 const REGISTERS_MAX: usize = 256;
 /// A larger frame is not that of the built-in function which runs a promise's callback.
 const JOB_FRAME_BYTES_MAX: u64 = 128;
-/// A search that visits more promises has no result, and neither has a longer queue of commands.
+/// A search that visits more promises has no result.
 const PROMISES_MAX: usize = 128;
-const COMMANDS_MAX: usize = 256;
 
 /// The results of a search's branches.
 type Found = Vec<Continuation>;
@@ -50,10 +47,13 @@ pub(super) fn identify(heap: &Heap<'_>, frames: &[Frame]) -> Option<Executor> {
     let files: Vec<String> =
         frames.iter().map(|frame| file_of(heap, frame.function).unwrap_or_default()).collect();
 
-    if let Some((client, _)) =
-        frames.iter().zip(&files).find(|(_, file)| file.ends_with(REDIS_FILE))
-    {
-        return search.redis_commands(client).map(Executor::Batch);
+    if let Some(client) = redis::find_client(heap, frames) {
+        let owner = |resolver: Option<u64>| {
+            let found = search.callback(resolver?);
+            search.conclude(&found)
+        };
+        let continuations = redis::resolvers(heap, client)?.into_iter().map(owner).collect();
+        return Some(Executor::Batch { continuations, lines: Vec::new() });
     }
     let found = search.stack(frames, &files);
     search.conclude(&found).map(Executor::Callback)
@@ -164,25 +164,6 @@ impl Search<'_> {
     fn pooled_query(&mut self, closure: u64) -> Found {
         let heap = self.heap;
         heap.pool_callbacks(closure).flat_map(|callback| self.callback(callback)).collect()
-    }
-
-    /// Returns the owners of the commands that a node-redis client has sent and not seen answered.
-    fn redis_commands(&mut self, client: &Frame) -> Option<Vec<Option<Continuation>>> {
-        let heap = self.heap;
-        let client = heap.object(client.pointer + FRAME_RECEIVER, Type::Plain)?;
-        let list = heap.member(heap.member(client, "#queue")?, "#waitingForReply")?;
-        let nodes =
-            std::iter::successors(heap.member(list, "#head"), |node| heap.member(*node, "next"));
-
-        let mut owners = Vec::new();
-        for node in nodes.take(COMMANDS_MAX + 1) {
-            let field =
-                heap.member(node, "value").and_then(|value| heap.property(value, "resolve"));
-            let resolver = field.and_then(|field| heap.object(field, Type::Function));
-            let found = resolver.map(|resolver| self.callback(resolver)).unwrap_or_default();
-            owners.push(self.conclude(&found));
-        }
-        (owners.len() <= COMMANDS_MAX).then_some(owners)
     }
 
     fn callback(&mut self, function: u64) -> Found {

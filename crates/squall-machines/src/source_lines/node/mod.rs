@@ -8,6 +8,7 @@ mod heap;
 mod positions;
 mod promises;
 mod properties;
+mod redis;
 mod responses;
 
 use std::collections::BTreeMap;
@@ -79,16 +80,19 @@ impl Runtime for Node {
         effect: &CallEffect,
         stack: &mut Stack<'_>,
     ) -> Option<()> {
-        let mut promise = self.walk_frames(process, effect, stack)?;
+        let maps = code_mappings(process)?;
+        let frames = self.script_frames(process, effect, &maps)?;
 
         let heap = Heap { process, layout: &self.layout };
-        for _ in 0..FRAMES_MAX {
-            let waiter = heap.waiter_of(promise)?;
-            if is_own_file(&file_of(&heap, waiter.function)?) {
-                let position = heap.saved_position(waiter.function, waiter.saved_offset)?;
-                self.lines.add(&heap, waiter.function, position, stack)?;
+        let Some(client) = redis::find_client(&heap, &frames) else {
+            let promise = self.lines.add_frames(&heap, &frames, &maps, stack)?;
+            return self.lines.add_waiters(&heap, promise, stack);
+        };
+        for resolver in redis::resolvers(&heap, client)? {
+            if let Some(promise) = resolver.and_then(|resolver| heap.settled_by(resolver)) {
+                self.lines.add_waiters(&heap, promise, stack);
             }
-            promise = waiter.promise;
+            stack.batch.push(std::mem::take(&mut stack.lines));
         }
         Some(())
     }
@@ -127,52 +131,6 @@ impl Node {
         }
         Some(frames)
     }
-
-    /// Adds the lines on the thread's stack. Returns the promise for which they run.
-    fn walk_frames(
-        &mut self,
-        process: &Process,
-        effect: &CallEffect,
-        stack: &mut Stack<'_>,
-    ) -> Option<u64> {
-        let maps = code_mappings(process)?;
-        let frames = self.script_frames(process, effect, &maps)?;
-
-        let heap = Heap { process, layout: &self.layout };
-        let mut query_callback = None;
-        for whole @ Frame { pointer: frame, callee, function } in frames {
-            if let Some(call) = heap.resumed_by(function) {
-                return Some(call.promise);
-            }
-
-            let file = file_of(&heap, function).unwrap_or_default();
-            if file.ends_with(POOL_FILE) {
-                return heap.promise_of_callbacks(heap.pool_callbacks(function));
-            } else if file.ends_with(QUERY_FILE) {
-                query_callback = heap.query_callback(&whole).or(query_callback);
-                continue;
-            } else if !is_own_file(&file) {
-                continue;
-            }
-
-            // Compiled code is writable. Its frame may still hold the interpreter's last offset.
-            let address = process.word(callee + RETURN_ADDRESS)?;
-            let code = mappings(&maps).find(|it| it.addresses.contains(&address))?;
-            heap.object(frame - FRAME_BYTECODE, Type::Bytecode)?;
-            let position = match code.is_writable {
-                true => heap.baseline_position(function, address)?,
-                false => heap.saved_position(function, frame - FRAME_OFFSET)?,
-            };
-            self.lines.add(&heap, function, position, stack)?;
-        }
-
-        // The query has waited for a new connection, or for an earlier query.
-        let callback = query_callback.filter(|_| stack.lines.is_empty())?;
-        match is_in_pool(&heap, callback) {
-            true => heap.promise_of_callbacks(heap.pool_callbacks(callback)),
-            false => heap.promise_of_callbacks([callback].into_iter()),
-        }
-    }
 }
 
 /// Returns the executable mappings. The heap has hundreds of others.
@@ -207,6 +165,67 @@ fn is_own_file(file: &str) -> bool {
 }
 
 impl Lines {
+    /// Adds the lines on the thread's stack. Returns the promise for which they run.
+    fn add_frames(
+        &mut self,
+        heap: &Heap<'_>,
+        frames: &[Frame],
+        maps: &str,
+        stack: &mut Stack<'_>,
+    ) -> Option<u64> {
+        let mut query_callback = None;
+        for whole @ Frame { pointer: frame, callee, function } in frames.iter().copied() {
+            if let Some(call) = heap.resumed_by(function) {
+                return Some(call.promise);
+            }
+
+            let file = file_of(heap, function).unwrap_or_default();
+            if file.ends_with(POOL_FILE) {
+                return heap.promise_of_callbacks(heap.pool_callbacks(function));
+            } else if file.ends_with(QUERY_FILE) {
+                query_callback = heap.query_callback(&whole).or(query_callback);
+                continue;
+            } else if !is_own_file(&file) {
+                continue;
+            }
+
+            // Compiled code is writable. Its frame may still hold the interpreter's last offset.
+            let address = heap.process.word(callee + RETURN_ADDRESS)?;
+            let code = mappings(maps).find(|it| it.addresses.contains(&address))?;
+            heap.object(frame - FRAME_BYTECODE, Type::Bytecode)?;
+            let position = match code.is_writable {
+                true => heap.baseline_position(function, address)?,
+                false => heap.saved_position(function, frame - FRAME_OFFSET)?,
+            };
+            self.add(heap, function, position, stack)?;
+        }
+
+        // The query has waited for a new connection, or for an earlier query.
+        let callback = query_callback.filter(|_| stack.lines.is_empty())?;
+        match is_in_pool(heap, callback) {
+            true => heap.promise_of_callbacks(heap.pool_callbacks(callback)),
+            false => heap.promise_of_callbacks([callback].into_iter()),
+        }
+    }
+
+    /// Adds the lines of the calls that await a promise.
+    fn add_waiters(
+        &mut self,
+        heap: &Heap<'_>,
+        mut promise: u64,
+        stack: &mut Stack<'_>,
+    ) -> Option<()> {
+        for _ in 0..FRAMES_MAX {
+            let waiter = heap.waiter_of(promise)?;
+            if is_own_file(&file_of(heap, waiter.function)?) {
+                let position = heap.saved_position(waiter.function, waiter.saved_offset)?;
+                self.add(heap, waiter.function, position, stack)?;
+            }
+            promise = waiter.promise;
+        }
+        Some(())
+    }
+
     fn add(
         &mut self,
         heap: &Heap<'_>,
