@@ -69,7 +69,7 @@ pub(crate) enum StrandId {
     Thread(u32),
     /// A task's address and a hash of its name, which no other task shares.
     Task(u64, u64),
-    /// The address of a goroutine, a greenlet or an `async` call. A later one may reuse it.
+    /// The address of a goroutine, a greenlet, a job or an `async` call. A later one may reuse it.
     Fiber(u64),
 }
 
@@ -81,6 +81,8 @@ pub(crate) struct Strand {
     pub(crate) path: Vec<FrameState>,
     /// Whether it only performs one step of the strand that waits for it.
     pub(crate) is_helper: bool,
+    /// The address of the job that it runs, if it is a pool's thread.
+    pub(crate) job: Option<u64>,
 }
 
 /// The state of one frame of a stack.
@@ -137,8 +139,12 @@ struct Timeline {
 }
 
 enum Call {
-    /// Its position, and its strands with their numbers.
-    Pending(usize, Vec<(usize, Strand)>),
+    /// `strands` have their numbers, and `worker` is its owner if it has no request.
+    Pending {
+        at: usize,
+        strands: Vec<(usize, Strand)>,
+        worker: usize,
+    },
     Known(Attribution),
 }
 
@@ -161,7 +167,7 @@ pub(crate) struct Tracker {
 
 impl Strand {
     pub(crate) const fn new(id: StrandId) -> Self {
-        Self { id, path: Vec::new(), is_helper: false }
+        Self { id, path: Vec::new(), is_helper: false, job: None }
     }
 }
 
@@ -208,7 +214,7 @@ impl Tracker {
         }
 
         let Some(Executor::Strands(strands)) = executor else { return };
-        for Strand { id, path, is_helper } in strands {
+        for Strand { id, path, is_helper, .. } in strands {
             let number = self.number(real_process, id);
             self.timelines[number].transfers.push(Transfer { at, request, is_read, path });
             if !is_helper {
@@ -228,12 +234,16 @@ impl Tracker {
                 if effect.is_polled && matches!(strands.first()?.id, StrandId::Thread(_)) {
                     return None;
                 }
+
+                // The jobs of a pool's thread are unrelated.
+                let owner = strands.iter().find(|strand| !strand.is_helper)?;
+                let worker = self.number(process, owner.job.map_or(owner.id, StrandId::Fiber));
                 let number = |strand: Strand| {
                     let number = self.number(process, strand.id);
                     self.timelines[number].calls.push(at);
                     (number, strand)
                 };
-                Call::Pending(at, strands.into_iter().map(number).collect())
+                Call::Pending { at, strands: strands.into_iter().map(number).collect(), worker }
             }
             Executor::Callback(continuation) => {
                 Call::Known(Attribution::Whole(self.owner_of(process, continuation)?))
@@ -251,17 +261,16 @@ impl Tracker {
 
     /// Returns the owner of a call, once the run has ended.
     pub(crate) fn attribute(&self, call: usize) -> Attribution {
-        let (at, strands) = match &self.calls[call] {
-            Call::Pending(at, strands) => (*at, strands),
+        let (at, strands, worker) = match &self.calls[call] {
+            Call::Pending { at, strands, worker } => (*at, strands, *worker),
             Call::Known(attribution) => return attribution.clone(),
         };
         let request = strands.iter().find_map(|(number, strand)| {
             self.timelines[*number].request_at(at, strand, &self.requests)
         });
-        let worker = strands.iter().find(|(_, strand)| !strand.is_helper).unwrap_or(&strands[0]);
         Attribution::Whole(match request {
             Some(request) => Owner::Request(self.requests[request].served.clone()),
-            None => Owner::Worker(worker.0),
+            None => Owner::Worker(worker),
         })
     }
 

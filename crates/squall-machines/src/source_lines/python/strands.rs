@@ -75,6 +75,7 @@ impl Python {
     ) -> Option<Waiter> {
         let mut outermost = frames.iter().rev().take(POOL_FRAMES_MAX);
         let future = outermost.find_map(|frame| objects.future_of_job(*frame))?;
+        strands.last_mut()?.job = Some(future);
         let waiter = match objects.has_type(future, FUTURE) {
             true => objects.waiter_of(future),
             false => objects.only_waiter(objects.done_callbacks(future), future),
