@@ -247,6 +247,20 @@ step_servers() {
   esac
 }
 
+# Checks the request of each call in a small sample of generated web applications.
+step_attribution() {
+  use_release_build
+  local requirements
+  mapfile -t requirements <benches/attribution/requirements.txt
+  packages pip attribution "${requirements[@]}"
+  install -D benches/attribution/package.json "$scratch/attribution/package.json"
+  npm install --silent --prefix "$scratch/attribution"
+  cargo build --quiet --locked --package squall-view --example requests
+  PYTHONPATH=$tools/attribution NODE_PATH=$scratch/attribution/node_modules \
+    python3 -B benches/attribution/measure.py "$squall" "$target/debug/examples/requests" \
+    --applications 2 --bursts 3
+}
+
 # Runs unmodified Redis applications on raft-kv, each through leader kills.
 step_applications() {
   local requirements

@@ -69,7 +69,7 @@ steps planted-bugs:{plans,twins} own-hunts third-party-nodes
 group real-programs
 tools node go clients postgres servers
 builds release-build
-steps servers:{examples,matrix} flaky-tests:{hunt,classes} release
+steps servers:{examples,matrix} flaky-tests:{hunt,classes} attribution release
 
 # ---- the course ----
 

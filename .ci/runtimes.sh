@@ -61,7 +61,7 @@ step_python_versions() {
 
   [[ $1 != newest ]] || version=$(python3 -c 'import sys; print(*sys.version_info[:2], sep=".")')
   packages pip "greenlet$version" --python-version "$version" --only-binary :all: greenlet
-  ! has_feature python "$1" source-lines || filters+=(servers::lines::python)
+  ! has_feature python "$1" source-lines || filters+=(servers::{lines,attribution}::python)
   PYTHONPATH=$tools/greenlet$version runtime_tests python "$1" "${filters[@]}"
 }
 
@@ -79,7 +79,7 @@ step_node_versions() {
     node "${options[@]}" "$file"
   done
 
-  ! has_feature node "$1" source-lines || filters+=(servers::lines::node)
+  ! has_feature node "$1" source-lines || filters+=(servers::{lines,attribution}::node)
   runtime_tests node "$1" "${filters[@]}"
   use_dev_build
   python3 tests/shims/servers/check_node.py "$squall"
@@ -101,7 +101,7 @@ step_go_versions() {
   else
     python3 tests/debugger/go/test_recorder.py Library
   fi
-  ! has_feature go "$1" source-lines || filters+=(servers::lines::go)
+  ! has_feature go "$1" source-lines || filters+=(servers::{lines,attribution}::go)
   [[ ${#filters[@]} -eq 0 ]] || runtime_tests go "$1" "${filters[@]}"
 }
 
