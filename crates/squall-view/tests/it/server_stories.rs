@@ -50,7 +50,7 @@ fn a_write_that_is_rolled_back_changes_nothing() {
 
 #[test]
 fn a_retry_conflicts_with_its_own_first_attempt() {
-    assert_tells("retry", "req-17 was paid twice", "; retry of req-17 changed that");
+    assert_tells("retry", "req-17 was paid twice", "; retry of req-17 wrote such a row");
 }
 
 #[test]
