@@ -12,7 +12,8 @@ use super::super::explorer::Candidate;
 use super::super::strategy::Strategy;
 use super::super::{Executor, ServerHunt, ServerRun};
 use super::ConflictSearch;
-use super::experiments::Tactic;
+use super::catalog::Catalog;
+use super::experiments::{Experiment, Tactic};
 use super::script::Script;
 
 /// A finding with this many requests is small enough.
@@ -84,10 +85,27 @@ impl ServerHunt {
     }
 }
 
+impl Catalog {
+    /// Returns whether all operations make the call of a target.
+    fn is_in_every_operation(&self, target: usize) -> bool {
+        let site = &self.targets[target].window.site;
+        let alike = || self.targets.iter().filter(|other| other.window.site == *site);
+        (0..self.operations.len()).all(|index| alike().any(|other| other.operation == Some(index)))
+    }
+}
+
 impl ConflictSearch<'_> {
     /// Returns a plan with the most promising experiments.
     fn run_races(&mut self, empty: Plan, seed: u64, trials_max: usize) -> Plan {
+        let catalog = &self.catalog;
+        let is_routine = |experiment: &Experiment| catalog.is_in_every_operation(experiment.target);
         let mut queue = Vec::from_iter(self.experiments.iter_mut());
+
+        // Holding a call such as the lookup of a session only lines requests up. The race that
+        // follows still needs luck, so the other calls are tried first.
+        if queue.iter().any(|experiment| experiment.tries == 0 && !is_routine(experiment)) {
+            queue.retain(|experiment| !is_routine(experiment));
+        }
         sort::by_key(&mut queue, |experiment| experiment.rank());
         queue.truncate(trials_max);
         Script::new(self.hunt, &self.catalog, empty, seed).with_trials(queue)
