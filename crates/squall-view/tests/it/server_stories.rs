@@ -185,12 +185,15 @@ fn an_insert_that_a_unique_index_refuses_is_a_conflict() {
     let insert = "INSERT INTO tags (name) VALUES ('a')";
     let error =
         "ERROR: duplicate key value violates unique constraint \"board_tag_name_3f2a9c1d_key\"";
+    let mut error_page = call(FIRST, 40, select, "read tags name=a", "(1)");
+    error_page["purpose"] = "read".into();
     let mut calls = [
         held(call(FIRST, 5, select, "read tags name=a", "no rows")),
         call(SECOND, 20, select, "read tags name=a", "no rows"),
         call(SECOND, 22, insert, "write tags name=a", "1 row"),
         call(FIRST, 38, insert, "", error),
         json!({ "kind": "log", "ms": 39, "node": "db", "text": error }),
+        error_page,
     ];
     // A pool may send its first query from a callback that belongs to no request.
     forget_request(&mut calls[1]);

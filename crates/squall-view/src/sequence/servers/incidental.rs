@@ -27,6 +27,17 @@ impl Story<'_> {
             return data.clone().next().is_some() && data.all(|other| self.is_incidental(*other));
         }
 
+        // An error page may run queries of its own, as Django's does.
+        let mut own_writes = self.conflicts.iter().filter_map(|conflict| conflict.own_write);
+        let follows_failure = own_writes.any(|write| {
+            write < index
+                && self.activity[write].outcome() == Some(Outcome::Error)
+                && self.log.task_of(write) == self.log.task_of(index)
+        });
+        if follows_failure && call.purpose == Purpose::Read && call.code.is_empty() {
+            return true;
+        }
+
         let mut decisive = self.conflicts.iter().flat_map(|conflict| conflict.calls());
         if call.accesses.is_empty()
             || decisive.any(|other| shares_collection(call, &self.activity[other]))
