@@ -461,7 +461,9 @@ wire! {
         Opened,
         /// It has changed the lock at `start`. `kind` is as for `fcntl`, `header` is the start of
         /// the file, and `data_path` its path in the data directory.
-        Locked { path: Vec<u8>, data_path: Option<Vec<u8>>, kind: u32, start: u64, header: Vec<u8> },
+        Locked {
+            path: Vec<u8>, data_path: Option<Vec<u8>>, kind: u32, start: u64, header: Vec<u8>
+        },
         /// It has hit a breakpoint, with six arguments, a result and a float in its registers.
         BreakpointHit { registers: Vec<u64> },
         /// Another thread may run next, for the first time since a breakpoint was hit.

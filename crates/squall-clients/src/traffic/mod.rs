@@ -188,7 +188,7 @@ impl Decoder {
         }
         let number = self.unused_connection_number();
         let known = self.calls.len();
-        self.sqlite.add_statement((mark, node), statement, number, &mut self.calls);
+        self.sqlite.add_statement(mark, node, statement, number, &mut self.calls);
         self.number_secrets(known);
     }
 

@@ -43,7 +43,8 @@ impl Connections {
     /// Adds a statement to `calls`. A new connection gets the number `unused_number`.
     pub(super) fn add_statement(
         &mut self,
-        (mark, node): (usize, usize),
+        mark: usize,
+        node: usize,
         statement: &SqliteStatement,
         unused_number: u64,
         calls: &mut Vec<Call>,

@@ -165,7 +165,7 @@ impl<'a> Folder<'a> {
         }
     }
 
-    /// Removes the operations that a recorded statement has made, even without any change of a lock.
+    /// Removes the operations that a recorded statement has made, even under an exclusive lock.
     fn fold_execution(&self, execution: &Execution, edits: &mut Edits) {
         if let [Some(start), Some(end)] = execution.span.map(|mark| self.timeline.place_of(mark))
             && execution.is_valid

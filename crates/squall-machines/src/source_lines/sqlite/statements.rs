@@ -137,9 +137,7 @@ impl Statements {
         let code = to_int(returned.result);
         let index = usize::try_from(to_int(second)).ok().filter(|index| *index < VALUES_MAX);
         match call.function {
-            Function::Prepare { has_flags } => {
-                self.prepare(call, has_flags, code, process, log, source)?;
-            }
+            Function::Prepare { .. } => self.prepare(call, code, process, log, source)?,
             Function::Exec => self.end(handle, call, code, log),
             Function::Step | Function::Reset | Function::Finalize => {
                 self.advance(call, code, log)?
@@ -205,13 +203,13 @@ impl Statements {
     fn prepare(
         &mut self,
         call: &Call,
-        has_flags: bool,
         code: i32,
         process: &Process,
         log: &mut Log,
         source: &mut dyn FnMut() -> CallSource,
     ) -> Option<()> {
         let [handle, start, length, rest @ ..] = call.registers.arguments;
+        let has_flags = call.function == Function::Prepare { has_flags: true };
         let outputs = &rest[usize::from(has_flags)..];
         let address = process.word(outputs[0]).filter(|_| code == SQLITE_OK);
         if let Some(address) = address {
