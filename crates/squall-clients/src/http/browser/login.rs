@@ -16,8 +16,8 @@ use crate::http::route::Route;
 use crate::{REQUEST_ID, indeterminate_error, refusal, to_plain_text, unavailable_error};
 
 const UNAUTHENTICATED: u16 = 401;
-/// A session that is younger than this survives a rejected token. A request that is always
-/// forbidden would otherwise cause a login each time.
+/// A session that is younger than this survives the rejection of a route that has never succeeded.
+/// A request that is always forbidden would otherwise cause a login each time.
 const FRESH_SESSION_MS: i128 = 2_000;
 
 impl Tab<'_> {
@@ -56,11 +56,19 @@ impl Tab<'_> {
 
     /// Ends the session if a response suggests that the server has lost it, and returns whether so.
     fn notice_logout(&self, route: &Route, reply: &Reply, is_login_page: bool) -> bool {
-        if is_login_page || reply.status == UNAUTHENTICATED {
+        let name = format!("{} {}", route.method, route.path);
+        let case = route.find_case(reply);
+        let is_rejected = case.is_none() && may_reject_token(reply);
+        let has_worked = self.browsers.state().working_routes.contains(&name);
+        if is_login_page || reply.status == UNAUTHENTICATED || is_rejected && has_worked {
             self.with_profile(|profile| profile.login_ms = None);
             return true;
         }
-        may_reject_token(reply) && route.find_case(reply).is_none() && self.end_old_session()
+
+        if case.is_some_and(|case| matches!(case.outcome, StatusOutcome::Success(_))) {
+            self.browsers.state().working_routes.insert(name);
+        }
+        is_rejected && self.end_old_session()
     }
 
     /// Ends the session unless it is fresh, and returns whether so.

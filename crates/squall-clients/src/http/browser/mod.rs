@@ -36,6 +36,8 @@ struct State {
     profiles: Vec<Profile>,
     /// The numbers of the users who have logged in, and therefore need no sign-up.
     known_users: BTreeSet<usize>,
+    /// The method and the path template of each route that has succeeded.
+    working_routes: BTreeSet<String>,
     /// Whether `setup` has ended. Until then, the accounts may not exist.
     may_log_in: bool,
 }
