@@ -1,10 +1,9 @@
 //! Pairs failed requests with the stack traces in the logs, and decides which of them are errors.
 //!
-//! | observation | it is an error unless |
-//! |---|---|
-//! | a 5xx status | the mapping lists it, or the servers were still starting |
-//! | an exception that a framework or runtime calls unhandled | it belongs to such a status, or squall's own clients may have caused it |
-//! | any other stack trace | never: the application may have handled it. It can only explain a status |
+//! - A 5xx status is an error, unless the mapping lists it or the servers were still starting.
+//! - So is an exception that a framework or a runtime logs as unhandled, unless it belongs to an
+//!   excused status, or squall's own clients may have caused it.
+//! - Any other stack trace can only explain a status, since the application may have handled it.
 
 use std::collections::BTreeMap;
 

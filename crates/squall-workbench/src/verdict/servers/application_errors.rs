@@ -74,7 +74,7 @@ fn end_ns(op: &Operation<'_>) -> u64 {
     op.completion.map_or(u64::MAX, |completion| completion.time)
 }
 
-/// Returns a failed request and the writes that may have raced with it, in the order of the history.
+/// Returns a failed request and the writes that may have raced with it, in chronological order.
 fn with_rivals<'o, 'h>(
     failed: &'o Operation<'h>,
     operations: &'o [Operation<'h>],

@@ -109,7 +109,7 @@ fn a_go_panic_is_placed_below_the_code_that_recovers() {
                strings.Repeat(...)\n\t/go/src/strings/strings.go:5\n\
                shop/cart.Add(0x1)\n\t/shop/cart/cart.go:14 +0x1d\n\
                main.main.func1()\n\t/shop/main.go:30 +0x1d\n\
-               created by net/http.(*Server).Serve in goroutine 1\n\t/go/src/net/http/s.go:3 +0x4\n";
+               created by net/http.(*Server).Serve\n\t/go/src/net/http/s.go:3 +0x4\n";
     let described = "panic: assignment to nil map (at cart/cart.go:14)".to_owned();
     assert_eq!(only_trace(log), (described, Scope::Request));
 }
