@@ -15,6 +15,8 @@ pub(super) struct Layout {
     /// The start of the characters in an ASCII string, and in any other.
     pub(super) characters: [u64; 2],
     pub(super) coroutines: Coroutines,
+    /// The distance of an awaited coroutine from the end of its caller's stack of values.
+    pub(super) awaited: u64,
     /// The offsets of a function's closure and of a tuple's items.
     pub(super) closure: u64,
     pub(super) tuple_items: u64,
@@ -100,6 +102,7 @@ const V8: Layout = Layout {
     },
     characters: [48, 72],
     coroutines: Coroutines::Pointer { frame: 16, end: 72 },
+    awaited: 8,
     closure: 48,
     tuple_items: 24,
     attributes: Attributes::Dictionary,
@@ -153,7 +156,7 @@ const V14: Layout = Layout {
     tuple_items: 32,
     ..V13
 };
-const V15: Layout = Layout { threads: Threads { id: 240, ..V14.threads }, ..V14 };
+const V15: Layout = Layout { threads: Threads { id: 240, ..V14.threads }, awaited: 16, ..V14 };
 
 impl Layout {
     /// Returns the layout of a version of Python.

@@ -144,8 +144,8 @@ impl Objects<'_> {
 
     /// Returns the frames of a suspended task, innermost first.
     pub(super) fn suspended_frames(&self, task: u64) -> Vec<u64> {
-        // An awaited coroutine is on top of its caller's stack of values.
-        let awaited = |frame: &u64| self.frame_of(self.stack_end(*frame)?.checked_sub(8)?);
+        let awaited =
+            |frame: &u64| self.frame_of(self.stack_end(*frame)?.checked_sub(self.layout.awaited)?);
         let mut frames: Vec<_> =
             successors(self.outermost_frame(task), awaited).take(FRAMES_MAX).collect();
         frames.reverse();
