@@ -134,7 +134,8 @@ fn a_wide_selection_keeps_its_condition() {
 #[test]
 fn malformed_statements_do_not_panic() {
     let words = "SELECT INSERT UPDATE WITH AS FROM WHERE SET VALUES IN AND CASE END token t é \
-                 ON CONFLICT JOIN UNION OR USING ( ( ) ) , . = ; :: ' \" ` \\ $ $$ $0 $2 ? /* /*! */ -- e' 1";
+                 ON CONFLICT JOIN UNION OR USING \
+                 ( ( ) ) , . = ; :: ' \" ` \\ $ $$ $0 $2 ? /* /*! */ -- e' 1";
     let words = Vec::from_iter(words.split(' '));
     for seed in 0..5_000 {
         let mut random = Random::new(seed);

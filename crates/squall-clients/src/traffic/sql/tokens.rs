@@ -1,7 +1,8 @@
 //! Splits SQL into tokens, and drops its comments.
 //!
 //! The rules are those of "Lexical Structure" in PostgreSQL's manual, and of "Language Structure"
-//! in MySQL's, and of SQLite's tokenizer. The tokenizer of `sqlparser` cannot be built without that crate's whole parser.
+//! in MySQL's, and of SQLite's tokenizer. The tokenizer of `sqlparser` cannot be built without that
+//! crate's whole parser.
 
 use super::Value;
 use crate::traffic::text::MASK;
