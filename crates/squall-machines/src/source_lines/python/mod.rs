@@ -115,6 +115,9 @@ impl Runtime for Python {
         for _ in 0..FRAMES_MAX {
             task = objects.waiter_of(task)?.task;
             self.add_lines(process, &objects.suspended_frames(task), stack)?;
+            if !stack.lines.is_empty() {
+                break;
+            }
         }
         Some(())
     }
