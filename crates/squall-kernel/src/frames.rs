@@ -500,6 +500,22 @@ wire! {
 }
 
 wire! {
+    /// A record lock on a file that machines share; see `disk/peer_locks.rs`.
+    struct SharedLock {
+        /// The inode number that programs see.
+        inode: u64,
+        /// The offset of its first byte.
+        start: u64,
+        /// The offset after its last byte, or `u64::MAX` if it has no end.
+        end: u64,
+        /// Whether it is a write lock.
+        is_exclusive: bool,
+        /// The process that holds it, or `u32::MAX` if an open file does.
+        process: u32,
+    }
+}
+
+wire! {
     /// A copy of a private file or directory.
     struct CopiedFile {
         /// The real device of the original.
@@ -639,6 +655,8 @@ wire! {
         Checkpoint,
         /// Stops the machine before the next change to its data that follows a message in one turn.
         StopAfterSending,
+        /// From a machine, all its locks on shared files. To a machine, those of all the others.
+        SharedLocks { locks: Vec<SharedLock> },
     }
 }
 

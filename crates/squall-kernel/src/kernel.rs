@@ -151,6 +151,7 @@ impl Kernel {
                 Frame::Recreate { ip } => self.config.ip = ip,
                 Frame::NameRecords { records } => self.network.name_records = records,
                 Frame::ChangeTime { inode, changed } => self.disk.set_change_time(inode, changed),
+                Frame::SharedLocks { locks } => self.receive_locks(locks),
                 Frame::Pause => self.is_paused = true,
                 Frame::Resume => self.resume(),
                 Frame::StopAfter { operations, kinds } => {
@@ -184,6 +185,7 @@ impl Kernel {
     /// Returns the frames of this turn, and the time at which the machine needs the next.
     pub fn end_turn(&mut self) -> Turn {
         self.report_view_changes();
+        self.report_locks();
         self.outbox.append(&mut self.observations);
         self.effects = EffectCounts::default();
         Turn {

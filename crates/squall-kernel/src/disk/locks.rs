@@ -1,11 +1,10 @@
 //! Record locks, as `fcntl` takes them. The real kernel cannot keep them, because it would see all
-//! of a machine's processes as one owner.
+//! of a machine's processes as one owner. `peer_locks.rs` extends them to other machines.
 
 use alloc::vec::Vec;
 use core::ops::Range;
 
 use super::InodeKey;
-use crate::Call;
 use crate::abi::{
     EAGAIN, EBADF, EDEADLK, EINVAL, ENOLCK, EOVERFLOW, O_ACCMODE, O_WRONLY, SEEK_CUR, SEEK_END,
 };
@@ -14,6 +13,7 @@ use crate::descriptors::FileId;
 use crate::kernel::Kernel;
 use crate::memory::words;
 use crate::scheduler::Wait;
+use crate::{Call, SharedLock};
 
 const F_RDLCK: u16 = 0;
 const F_WRLCK: u16 = 1;
@@ -40,6 +40,8 @@ pub(crate) enum LockCommand {
 #[derive(Clone)]
 pub(super) struct Lock {
     pub(super) inode: InodeKey,
+    /// The inode number that programs see, if other machines can lock the file too.
+    pub(super) shared_inode: Option<u64>,
     owner: LockOwner,
     kind: u16,
     bytes: Range<u64>,
@@ -53,13 +55,29 @@ impl Lock {
             && matches!((self.kind, other.kind), (F_WRLCK, F_RDLCK | F_WRLCK) | (F_RDLCK, F_WRLCK))
     }
 
-    /// Returns its `struct flock`.
-    fn encode(&self) -> Vec<u8> {
-        let Range { start, end } = self.bytes;
-        let length = if end == u64::MAX { 0 } else { end - start };
-        let pid = if let LockOwner::Process(pid) = self.owner { pid } else { u32::MAX };
-        words(&[self.kind.into(), start, length, pid.into()])
+    /// Returns the lock as other machines see it, if it concerns them.
+    pub(super) fn to_shared(&self) -> Option<SharedLock> {
+        let inode = self.shared_inode.filter(|_| self.kind != F_UNLCK)?;
+        Some(SharedLock { inode, ..self.describe() })
     }
+
+    /// Returns what `F_GETLK` reports about the lock, which does not include its file.
+    const fn describe(&self) -> SharedLock {
+        SharedLock {
+            inode: 0,
+            start: self.bytes.start,
+            end: self.bytes.end,
+            is_exclusive: self.kind == F_WRLCK,
+            process: if let LockOwner::Process(pid) = self.owner { pid } else { u32::MAX },
+        }
+    }
+}
+
+/// Returns the `struct flock` of a lock.
+fn encode(lock: &SharedLock) -> Vec<u8> {
+    let kind = if lock.is_exclusive { F_WRLCK } else { F_RDLCK };
+    let length = if lock.end == u64::MAX { 0 } else { lock.end - lock.start };
+    words(&[kind.into(), lock.start, length, lock.process.into()])
 }
 
 impl Kernel {
@@ -127,10 +145,11 @@ impl Caller<'_> {
         }
         let conflicts = self.kernel.disk.locks.iter().filter(|it| it.conflicts_with(&lock));
         let conflict = conflicts.min_by_key(|it| it.bytes.start).cloned();
+        let peer_conflict = self.kernel.find_peer_conflict(&lock);
         if command == LockCommand::Test {
             require(lock.kind != F_UNLCK, EINVAL)?;
-            return match conflict {
-                Some(conflict) => self.store(address, &conflict.encode()),
+            return match conflict.as_ref().map(Lock::describe).or(peer_conflict) {
+                Some(conflict) => self.store(address, &encode(&conflict)),
                 None => self.store(address, &F_UNLCK.to_le_bytes()),
             };
         }
@@ -140,6 +159,10 @@ impl Caller<'_> {
             require(command == LockCommand::Wait, EAGAIN)?;
             require(!self.kernel.would_deadlock(owner, conflict.owner), EDEADLK)?;
             return self.wait_restartably(Wait::Lock(conflict.owner));
+        }
+        if peer_conflict.is_some() {
+            require(command == LockCommand::Wait, EAGAIN)?;
+            return self.retry_lock_later();
         }
         require(lock.kind == F_UNLCK || self.kernel.disk.locks.len() < LOCKS_MAX, ENOLCK)?;
         let (kind, bytes) = (lock.kind, lock.bytes.clone());
@@ -165,7 +188,8 @@ impl Caller<'_> {
             negative => start.checked_add_signed(negative).ok_or(EINVAL)?..start,
         };
         let kind = kind_and_whence as u16;
-        require(kind <= F_UNLCK, EINVAL).map(|()| Lock { inode: stat.key(), owner, kind, bytes })
+        require(kind <= F_UNLCK, EINVAL)?;
+        Ok(Lock { inode: stat.key(), shared_inode: self.shared_inode(fd), owner, kind, bytes })
     }
 
     /// Closing any descriptor of a file releases all of the process's locks on that file.

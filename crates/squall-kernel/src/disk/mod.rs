@@ -16,6 +16,7 @@ mod names;
 mod open;
 mod open_files;
 pub(crate) mod paths;
+mod peer_locks;
 mod snapshots;
 mod sqlite;
 mod status;
@@ -30,6 +31,7 @@ use self::crash_points::{CrashPoints, Operation};
 use self::fifo::Fifo;
 use self::inotify::{IN_CLOSE_NOWRITE, IN_CLOSE_WRITE, Watch};
 use self::locks::{Lock, LockOwner};
+use self::peer_locks::PeerLocks;
 use self::view::{Area, View};
 use crate::abi::{O_ACCMODE, O_DIRECT, O_SYNC};
 use crate::calls::Caller;
@@ -69,6 +71,7 @@ pub(crate) struct Disk {
     closing: Vec<(RealFile, u64)>,
     pub(crate) view: View,
     locks: Vec<Lock>,
+    peer_locks: PeerLocks,
     fifos: Vec<Fifo>,
     watches: Vec<Watch>,
     /// The number that has connected the two inotify events of the last rename.
@@ -80,6 +83,14 @@ struct Inode {
     number: u64,
     modified: u64,
     accessed: Option<u64>,
+    /// Whether the machines that share the file have been given this number.
+    is_published: bool,
+}
+
+impl Inode {
+    const fn new(number: u64, modified: u64) -> Self {
+        Self { number, modified, accessed: None, is_published: false }
+    }
 }
 
 pub(crate) struct RealFile {
@@ -120,7 +131,7 @@ impl Disk {
     }
 
     pub(crate) fn restore_inode(&mut self, real: u64, number: u64, modified: u64) {
-        self.inodes.insert(real, Inode { number, modified, accessed: None });
+        self.inodes.insert(real, Inode::new(number, modified));
     }
 }
 
@@ -132,7 +143,7 @@ impl Kernel {
         inodes.entry(real).or_insert_with(|| {
             *last_inode += 1;
             let number = range * VIEW_INODES + *last_inode + 1;
-            Inode { number, modified: *last_change, accessed: None }
+            Inode::new(number, *last_change)
         })
     }
 

@@ -290,13 +290,16 @@ impl Caller<'_> {
     /// Tries to take a real lock once in every ms.
     fn wait_for_lock(&mut self, real: u64, operation: u64) -> Outcome {
         match self.forward(Call::Flock, [real, operation | LOCK_NB]) {
-            Err(Stop::Error(EAGAIN)) => {
-                let attempt = &mut self.thread().attempt;
-                (attempt.is_retry, attempt.is_restartable) = (false, true);
-                self.wait(Wait::Deadline, Some(1)).map(|()| 0)
-            }
+            Err(Stop::Error(EAGAIN)) => self.retry_lock_later(),
             other => other,
         }
+    }
+
+    /// Repeats the call in the next ms, because another machine's unlocking wakes no thread here.
+    pub(super) fn retry_lock_later(&mut self) -> Outcome {
+        let attempt = &mut self.thread().attempt;
+        (attempt.is_retry, attempt.is_restartable) = (false, true);
+        self.wait(Wait::Deadline, Some(1)).map(|()| 0)
     }
 
     pub(crate) fn memfd_create(&mut self, [name, flags, ..]: Args) -> Outcome {

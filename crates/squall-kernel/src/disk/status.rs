@@ -87,7 +87,7 @@ impl Caller<'_> {
             return Stat { device, inode, modified, changed, size, links, ..stat };
         }
 
-        let Inode { number, modified, accessed } = *self.kernel.inode(stat.inode, area);
+        let Inode { number, modified, accessed, .. } = *self.kernel.inode(stat.inode, area);
         let changed = self.kernel.disk.change_times.get(&number).copied();
         Stat { device, inode: number, modified, accessed, changed, size, links, ..stat }
     }

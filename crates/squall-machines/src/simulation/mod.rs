@@ -15,6 +15,7 @@ mod environment;
 mod faults;
 mod interception;
 mod live;
+mod locks;
 mod mirror;
 mod network;
 mod node_disk;
@@ -61,6 +62,7 @@ pub use self::faults::{CrashPoint, FileOperation};
 pub use self::interception::{Interception, Interceptor};
 pub(crate) use self::live::LiveMachine;
 use self::live::{Reply, Request};
+use self::locks::Locks;
 use self::network::Network;
 pub use self::node_disk::NodeDisk;
 pub use self::shims::{ShimCommand, ShimLauncher};
@@ -157,6 +159,7 @@ struct Machine {
     view_changes: BTreeMap<Vec<u8>, (u64, u64)>,
     /// The change times of those files, by inode number, unless they are modification times.
     change_times: BTreeMap<u64, u64>,
+    locks: Locks,
     container: ContainerState,
     /// When it needs a turn even without input, in ms.
     deadline: u64,
@@ -185,6 +188,7 @@ impl Machine {
             inbox: Vec::new(),
             view_changes: BTreeMap::new(),
             change_times: BTreeMap::new(),
+            locks: Locks::default(),
             container: ContainerState::default(),
             deadline: 0,
             wall_offset,
@@ -509,6 +513,7 @@ impl State {
             return self.machines[index].inbox.clear();
         }
         self.refresh_names(index);
+        self.refresh_locks(index);
         let (machine, mut turn) = (&mut self.machines[index], Turn::default());
         (turn.time, turn.wall_offset) = (self.now * TURN_NS, machine.wall_offset);
         turn.frames = std::mem::take(&mut machine.inbox);
@@ -602,6 +607,7 @@ impl State {
                     machine.change_times.insert(inode, changed);
                 }
             }
+            Frame::SharedLocks { locks } => self.share_locks(index, locks),
             Frame::FileRead { path, is_program } => {
                 if let Some(path) = self.environment.path_for_guest(index, path) {
                     *self.files_read.entry(path).or_default() |= is_program;

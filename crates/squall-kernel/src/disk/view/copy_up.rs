@@ -167,8 +167,7 @@ impl Caller<'_> {
         let copy_stat = copy.stat.ok_or(EIO)?;
         let number = lower_inode_number(&stat);
         let modified = self.kernel.installed_time(path, stat.modified);
-        let inode = Inode { number, modified, accessed: None };
-        self.kernel.disk.inodes.insert(copy_stat.inode, inode);
+        self.kernel.disk.inodes.insert(copy_stat.inode, Inode::new(number, modified));
         self.kernel.replace_inode_key(stat.key(), copy_stat.key());
         self.kernel.publish_change(path, copy.area, copy_stat.inode);
         self.redirect_open_files(number, &copy)?;

@@ -31,7 +31,9 @@ impl Kernel {
 
     pub(crate) fn report_view_changes(&mut self) {
         for (path, real_inode) in core::mem::take(&mut self.disk.view.changes.outgoing) {
-            if let Some(&Inode { number, modified, .. }) = self.disk.inodes.get(&real_inode) {
+            if let Some(inode) = self.disk.inodes.get_mut(&real_inode) {
+                inode.is_published = true;
+                let Inode { number, modified, .. } = *inode;
                 self.observations.push(Frame::ViewChanged { path, inode: number, modified });
                 if let Some(&changed) = self.disk.change_times.get(&number) {
                     self.observations.push(Frame::ChangeTime { inode: number, changed });
@@ -43,7 +45,7 @@ impl Kernel {
     pub(crate) fn receive_view_change(&mut self, path: Vec<u8>, number: u64, modified: u64) {
         if !self.is_container() || self.is_in_shared_volume(&path) {
             self.disk.change_times.remove(&number);
-            let inode = Inode { number, modified, accessed: None };
+            let inode = Inode { is_published: true, ..Inode::new(number, modified) };
             self.disk.view.changes.incoming.push((path, inode));
         }
     }
@@ -68,6 +70,7 @@ impl Caller<'_> {
             let Some(entry) = entry else { continue };
             let Some(stat) = entry.stat else { continue };
             self.kernel.disk.inodes.insert(stat.inode, inode);
+            self.kernel.move_locks_to_copy(inode.number, stat.key());
 
             // A file that cannot be opened any more keeps its old contents.
             self.redirect_open_files(inode.number, &entry).ok();
