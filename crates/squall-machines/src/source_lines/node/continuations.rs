@@ -114,8 +114,8 @@ impl Search<'_> {
         [found, rivals].concat()
     }
 
-    /// Returns the promise that the result of a `then`'s callback will settle. The built-in function
-    /// that has called the callback keeps that promise in its own frame.
+    /// Returns the promise that the result of a `then`'s callback will settle. The built-in
+    /// function that has called the callback keeps that promise in its own frame.
     fn promise_of_job(&self, callback: &Frame) -> Option<u64> {
         let heap = self.heap;
         let end = heap.process.word(callback.pointer)?;

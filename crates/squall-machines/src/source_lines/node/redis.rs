@@ -15,9 +15,14 @@ pub(super) fn find_client<'a>(heap: &Heap<'_>, frames: &'a [Frame]) -> Option<&'
 }
 
 /// Returns the function that resolves each command which a client has sent and not seen answered.
-pub(super) fn resolvers(heap: &Heap<'_>, client: &Frame) -> Option<Vec<Option<u64>>> {
-    let client = heap.object(client.pointer + FRAME_RECEIVER, Type::Plain)?;
-    let list = heap.member(heap.member(client, "#queue")?, "#waitingForReply")?;
+pub(super) fn resolvers(heap: &Heap<'_>, frame: &Frame) -> Option<Vec<Option<u64>>> {
+    // Once V8 has inlined the method, the frame is that of a closure which has captured the client.
+    let scope = heap.scope(frame.function + heap.layout.offsets.function_context);
+    let captured = scope.into_iter().flat_map(|scope| heap.variables(scope));
+    let mut fields = [frame.pointer + FRAME_RECEIVER].into_iter().chain(captured);
+    let queue = fields.find_map(|field| heap.member(heap.object(field, Type::Plain)?, "#queue"))?;
+
+    let list = heap.member(queue, "#waitingForReply")?;
     let nodes =
         std::iter::successors(heap.member(list, "#head"), |node| heap.member(*node, "next"));
 
