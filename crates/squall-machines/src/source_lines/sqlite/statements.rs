@@ -140,7 +140,7 @@ impl Statements {
             Function::Prepare { .. } => self.prepare(call, code, process, log, source)?,
             Function::Exec => self.end(handle, call, code, log),
             Function::Step | Function::Reset | Function::Finalize => {
-                self.advance(call, code, log)?
+                self.advance(call, code, log)?;
             }
             Function::Bind(kind) if code == SQLITE_OK => {
                 let parameters = &mut self.prepared.get_mut(&handle)?.parameters;
