@@ -76,9 +76,22 @@ fn a_lost_update_between_threads_or_processes_has_its_conflict() {
         let shell = project(&format!("{APP} {arguments}"), "racy", "recovery = 0");
         let ended = hunt(&shell, "--seed 1 --runs 8 --nemesis none");
         let report = Vec::from_iter(ended.assert_code(1).stdout.split_whitespace()).join(" ");
-        for part in ["SELECT n FROM counter WHERE id =", "conflict: request-", "at app.py:32"] {
+        for part in ["SELECT n FROM counter WHERE id =", "conflict: request-", "at app.py:34"] {
             assert!(report.contains(part), "no {part:?} in {}", ended.stdout);
         }
+    }
+}
+
+#[test]
+#[ignore = "needs Python's sqlite3"]
+fn two_nodes_on_one_database_lose_no_updates_even_if_they_are_killed() {
+    for mode in ["delete", "wal"] {
+        let kill = r#"faults = [{ do = "kill", at = "300ms", for = "100ms" }]"#;
+        let shell = project(&format!("{APP} app.db {mode} full"), "atomic", kill);
+        let file = shell.read("test.toml").replace("port =", "count = 2, port =");
+        fs::write(shell.path("test.toml"), file.replace("{app}", "{app1}")).unwrap();
+
+        shell.run(&format!("test --cluster test.toml {FLAGS} --rate 100")).assert_code(0);
     }
 }
 

@@ -7,10 +7,12 @@ With `fork`, each request is served by a child process instead.
 
 from __future__ import annotations
 
+import fcntl
 import json
 import socketserver
 import sqlite3
 import sys
+import time
 from contextlib import closing, suppress
 from http.server import BaseHTTPRequestHandler
 
@@ -32,6 +34,17 @@ def racy(database: sqlite3.Connection, key: int, request: str) -> None:
     rows = database.execute("SELECT n FROM counter WHERE id = ?", (key,)).fetchall()
     count = rows[0][0] if rows else 0
     database.execute("BEGIN IMMEDIATE")
+    database.execute("INSERT OR REPLACE INTO counter (id, n) VALUES (?, ?)", (key, count + 1))
+    database.execute("INSERT INTO receipt (request, counter) VALUES (?, ?)", (request, key))
+    database.execute("COMMIT")
+
+
+def atomic(database: sqlite3.Connection, key: int, request: str) -> None:
+    """Sleeps within its transaction, so that other requests must wait for the lock."""
+    database.execute("BEGIN IMMEDIATE")
+    rows = database.execute("SELECT n FROM counter WHERE id = ?", (key,)).fetchall()
+    count = rows[0][0] if rows else 0
+    time.sleep(0.003)
     database.execute("INSERT OR REPLACE INTO counter (id, n) VALUES (?, ?)", (key, count + 1))
     database.execute("INSERT INTO receipt (request, counter) VALUES (?, ?)", (request, key))
     database.execute("COMMIT")
@@ -61,7 +74,7 @@ class Handler(BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         _, name, key, request = self.path.split("/")
         with closing(connect()) as database:
-            {"racy": racy, "tour": tour}[name](database, int(key), request)
+            {"racy": racy, "atomic": atomic, "tour": tour}[name](database, int(key), request)
         self.respond("")
 
     def do_GET(self) -> None:
@@ -80,8 +93,12 @@ class Handler(BaseHTTPRequestHandler):
 
 # While this connection is open, closing another one does not copy the WAL into the database.
 first = sqlite3.connect(PATH, isolation_level=None)
-first.execute(f"PRAGMA journal_mode = {JOURNAL_MODE}")
-first.executescript(f"PRAGMA synchronous = EXTRA; {SCHEMA} PRAGMA wal_checkpoint;")
+with open(f"{PATH}.lock", "w") as lock:
+    # SQLite does not wait for another node while it changes the journal mode.
+    fcntl.lockf(lock, fcntl.LOCK_EX)
+    first.execute(f"PRAGMA journal_mode = {JOURNAL_MODE}")
+    time.sleep(0.003)
+    first.executescript(f"PRAGMA synchronous = EXTRA; {SCHEMA} PRAGMA wal_checkpoint;")
 if sys.argv[4:] == ["fork"]:
     first.close()
     socketserver.ForkingTCPServer(("", 8000), Handler).serve_forever()
