@@ -104,8 +104,8 @@ fn statements_under_one_exclusive_lock_neither_show_their_pages_nor_hide_the_sho
     fs::write(shell.path("test.toml"), file).unwrap();
 
     let ended = hunt(&shell, "--seed 1 --runs 12");
-    ended.assert_code(1).assert_stdout_contains("INTO charges");
-    ended.assert_stdout_contains("log: will charge order");
+    ended.assert_code(1).assert_stdout_contains("log: will charge order");
+    assert_eq!(ended.stdout.matches("→ payments.db").count(), 2, "{}", ended.stdout);
     assert!(!ended.stdout.contains(".db-wal"), "{}", ended.stdout);
 }
 

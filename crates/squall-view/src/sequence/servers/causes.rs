@@ -199,7 +199,23 @@ impl Story<'_> {
                 );
             }
         }
+
+        if self.conflicts.is_empty() {
+            calls.extend(self.writes_behind(&calls));
+        }
         calls
+    }
+
+    /// Returns the writes with which other nodes served some calls, if the check has read them.
+    fn writes_behind(&self, calls: &[(usize, Reason)]) -> Vec<(usize, Reason)> {
+        let is_listed = |cause: usize| calls.iter().any(|(call, _)| *call == cause);
+        let writes = self.activity.iter().enumerate().filter(|(index, line)| {
+            line.writes()
+                && self.log.origins[*index].is_some_and(|origin| origin.is_certain)
+                && self.log.route(*index).any(is_listed)
+                && self.evidence.is_changed_by(line)
+        });
+        writes.map(|(index, _)| (index, Reason::WritesEvidence)).collect()
     }
 
     /// Returns the first call of another task that has used the data of a held task, or redone it.
