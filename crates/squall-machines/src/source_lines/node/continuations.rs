@@ -47,12 +47,12 @@ pub(super) fn identify(heap: &Heap<'_>, frames: &[Frame]) -> Option<Executor> {
     let files: Vec<String> =
         frames.iter().map(|frame| file_of(heap, frame.function).unwrap_or_default()).collect();
 
-    if let Some(client) = redis::find_client(heap, frames) {
+    if let Some(queue) = redis::find_queue(heap, frames) {
         let owner = |resolver: Option<u64>| {
             let found = search.callback(resolver?);
             search.conclude(&found)
         };
-        let continuations = redis::resolvers(heap, client)?.into_iter().map(owner).collect();
+        let continuations = redis::resolvers(heap, queue)?.into_iter().map(owner).collect();
         return Some(Executor::Batch { continuations, lines: Vec::new() });
     }
     let found = search.stack(frames, &files);

@@ -84,11 +84,11 @@ impl Runtime for Node {
         let frames = self.script_frames(process, effect, &maps)?;
 
         let heap = Heap { process, layout: &self.layout };
-        let Some(client) = redis::find_client(&heap, &frames) else {
+        let Some(queue) = redis::find_queue(&heap, &frames) else {
             let promise = self.lines.add_frames(&heap, &frames, &maps, stack)?;
             return self.lines.add_waiters(&heap, promise, stack);
         };
-        for resolver in redis::resolvers(&heap, client)? {
+        for resolver in redis::resolvers(&heap, queue)? {
             if let Some(promise) = resolver.and_then(|resolver| heap.settled_by(resolver)) {
                 self.lines.add_waiters(&heap, promise, stack);
             }

@@ -4,25 +4,37 @@
 use super::heap::{Heap, Type};
 use super::{FRAME_RECEIVER, Frame, file_of};
 
-const CLIENT_FILE: &str = "/@redis/client/dist/lib/client/index.js";
+const CLIENT_DIR: &str = "/@redis/client/dist/lib/client/";
+/// The offset of a generator's `this`.
+const GENERATOR_RECEIVER: u64 = 40;
 /// A longer queue is not read.
 const COMMANDS_MAX: usize = 256;
 
-/// Returns the innermost frame that runs a method of a client.
-pub(super) fn find_client<'a>(heap: &Heap<'_>, frames: &'a [Frame]) -> Option<&'a Frame> {
-    let is_client = |file: String| file.ends_with(CLIENT_FILE);
-    frames.iter().find(|frame| file_of(heap, frame.function).is_some_and(is_client))
+/// Returns the list of unanswered commands of the client that is writing.
+pub(super) fn find_queue(heap: &Heap<'_>, frames: &[Frame]) -> Option<u64> {
+    let is_client = |file: String| file.contains(CLIENT_DIR);
+    let mut own =
+        frames.iter().filter(|frame| file_of(heap, frame.function).is_some_and(is_client));
+
+    // V8 may have inlined any of three calls that lead to the queue: the socket's `write`, which
+    // gets a generator of the queue, a method of the client, and a closure that has the client.
+    own.find_map(|frame| {
+        let receiver = frame.pointer + FRAME_RECEIVER;
+        let generator = heap.object(receiver + 8, Type::Generator);
+        let scope = heap.scope(frame.function + heap.layout.offsets.function_context);
+        let clients =
+            [receiver].into_iter().chain(scope.into_iter().flat_map(|own| heap.variables(own)));
+
+        let queues =
+            clients.filter_map(|field| heap.member(heap.object(field, Type::Plain)?, "#queue"));
+        let generated =
+            generator.and_then(|own| heap.object(own + GENERATOR_RECEIVER, Type::Plain));
+        generated.into_iter().chain(queues).find_map(|queue| heap.member(queue, "#waitingForReply"))
+    })
 }
 
-/// Returns the function that resolves each command which a client has sent and not seen answered.
-pub(super) fn resolvers(heap: &Heap<'_>, frame: &Frame) -> Option<Vec<Option<u64>>> {
-    // Once V8 has inlined the method, the frame is that of a closure which has captured the client.
-    let scope = heap.scope(frame.function + heap.layout.offsets.function_context);
-    let captured = scope.into_iter().flat_map(|scope| heap.variables(scope));
-    let mut fields = [frame.pointer + FRAME_RECEIVER].into_iter().chain(captured);
-    let queue = fields.find_map(|field| heap.member(heap.object(field, Type::Plain)?, "#queue"))?;
-
-    let list = heap.member(queue, "#waitingForReply")?;
+/// Returns the function that resolves each command in that list.
+pub(super) fn resolvers(heap: &Heap<'_>, list: u64) -> Option<Vec<Option<u64>>> {
     let nodes =
         std::iter::successors(heap.member(list, "#head"), |node| heap.member(*node, "next"));
 
