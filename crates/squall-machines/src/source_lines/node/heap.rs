@@ -9,7 +9,7 @@ const VERSION: &str = "_ZN2v88internal7Version6";
 const METADATA: &str = "_ZN4node11per_process8metadataE";
 const RELEASE_BYTES_MAX: u64 = 48;
 const BYTECODE_SIZES: &str = "_ZN2v88internal11interpreter9Bytecodes14kBytecodeSizesE";
-const TYPES: [(Type, &str); 13] = [
+const TYPES: [(Type, &str); 12] = [
     (Type::Function, "JSFunction__JS_FUNCTION_TYPE"),
     (Type::Shared, "SharedFunctionInfo__SHARED_FUNCTION_INFO_TYPE"),
     (Type::Script, "Script__SCRIPT_TYPE"),
@@ -19,7 +19,6 @@ const TYPES: [(Type, &str); 13] = [
     (Type::Code, "Code__CODE_TYPE"),
     (Type::Promise, "JSPromise__JS_PROMISE_TYPE"),
     (Type::AsyncCall, "JSAsyncFunctionObject__JS_ASYNC_FUNCTION_OBJECT_TYPE"),
-    (Type::Generator, "JSGeneratorObject__JS_GENERATOR_OBJECT_TYPE"),
     (Type::Plain, "JSObject__JS_OBJECT_TYPE"),
     (Type::Symbol, "Symbol__SYMBOL_TYPE"),
     (Type::Cell, "ContextCell__CONTEXT_CELL_TYPE"),
@@ -48,7 +47,6 @@ pub(super) enum Type {
     Promise,
     /// The state of one call of an `async` function.
     AsyncCall,
-    Generator,
     /// An object literal, or an instance of a class.
     Plain,
     Symbol,

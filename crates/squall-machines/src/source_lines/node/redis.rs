@@ -20,7 +20,8 @@ pub(super) fn find_queue(heap: &Heap<'_>, frames: &[Frame]) -> Option<u64> {
     // gets a generator of the queue, a method of the client, and a closure that has the client.
     own.find_map(|frame| {
         let receiver = frame.pointer + FRAME_RECEIVER;
-        let generator = heap.object(receiver + 8, Type::Generator);
+        let is_socket = file_of(heap, frame.function)?.ends_with("/socket.js");
+        let generator = heap.any_object(receiver + 8).filter(|_| is_socket);
         let scope = heap.scope(frame.function + heap.layout.offsets.function_context);
         let clients =
             [receiver].into_iter().chain(scope.into_iter().flat_map(|own| heap.variables(own)));
