@@ -460,9 +460,11 @@ wire! {
         /// It has read the header of a database that it is opening.
         Opened,
         /// It has changed the lock at `start`. `kind` is as for `fcntl`, `header` is the start of
-        /// the file, and `data_path` its path in the data directory.
+        /// the file, and `data_path` its path in the data directory. `is_shared` means that the
+        /// other nodes have the same file at `path`.
         Locked {
-            path: Vec<u8>, data_path: Option<Vec<u8>>, kind: u32, start: u64, header: Vec<u8>
+            path: Vec<u8>, data_path: Option<Vec<u8>>, is_shared: bool, kind: u32, start: u64,
+            header: Vec<u8>
         },
         /// It has hit a breakpoint, with six arguments, a result and a float in its registers.
         BreakpointHit { registers: Vec<u64> },

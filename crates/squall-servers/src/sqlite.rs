@@ -8,9 +8,9 @@ use squall_machines::{Activity, ActivityKind};
 /// Of more lost commits, only the first and the last are dated.
 const LISTED_COMMITS_MAX: usize = 3;
 
-/// The databases of a run, each as its node and its path.
+/// The databases of a run, each as its node and its path. One that nodes share has no node.
 pub(crate) struct Databases<'a> {
-    files: BTreeSet<(usize, &'a str)>,
+    files: BTreeSet<(Option<usize>, &'a str)>,
     nodes: &'a [String],
     origin_ms: u64,
 }
@@ -24,7 +24,8 @@ impl<'a> Databases<'a> {
         let mut files = BTreeSet::new();
         for activity in list.iter().filter(|activity| activity.node < nodes.len()) {
             if let ActivityKind::Sqlite(statement) = &activity.kind {
-                files.insert((activity.node, &*statement.path));
+                let owner = (!statement.is_shared).then_some(activity.node);
+                files.insert((owner, &*statement.path));
             }
         }
         Self { files, nodes, origin_ms }

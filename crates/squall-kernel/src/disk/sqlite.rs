@@ -6,6 +6,7 @@
 use alloc::vec::Vec;
 use core::ops::Range;
 
+use super::view::Area;
 use crate::calls::Caller;
 use crate::descriptors::Object;
 use crate::kernel::Kernel;
@@ -47,6 +48,7 @@ impl Caller<'_> {
         if !self.kernel.config.reports_effects {
             return;
         }
+        let shares_view = self.kernel.config.shares_view;
         let Ok(id) = self.lookup(fd) else { return };
         let Object::Real(file) = &self.kernel.file(id).object else { return };
         let is_known = DATABASE_LOCKS.contains(&bytes.start)
@@ -66,6 +68,7 @@ impl Caller<'_> {
         let event = SqliteEvent::Locked {
             path: file.path.clone(),
             data_path: file.unread_path.clone(),
+            is_shared: shares_view && file.area != Area::Data,
             kind: kind.into(),
             start: bytes.start,
             header: Vec::from(header),

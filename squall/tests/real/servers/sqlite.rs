@@ -83,7 +83,7 @@ fn a_lost_update_between_threads_or_processes_has_its_conflict() {
 }
 
 #[test]
-#[ignore = "needs Python's sqlite3"]
+#[ignore = "needs Python's sqlite3 with its symbols"]
 fn two_nodes_on_one_database_lose_no_updates_even_if_they_are_killed() {
     for mode in ["delete", "wal"] {
         let kill = r#"faults = [{ do = "kill", at = "300ms", for = "100ms" }]"#;
@@ -91,7 +91,13 @@ fn two_nodes_on_one_database_lose_no_updates_even_if_they_are_killed() {
         let file = shell.read("test.toml").replace("port =", "count = 2, port =");
         fs::write(shell.path("test.toml"), file.replace("{app}", "{app1}")).unwrap();
 
-        shell.run(&format!("test --cluster test.toml {FLAGS} --rate 100")).assert_code(0);
+        // Both nodes call the database by one name, which conflicts depend on.
+        let activity = replayed_activity(&shell, "--rate 100");
+        let calls = Vec::from_iter(activity.iter().filter(|step| step["kind"] == "call"));
+        assert!(calls.iter().all(|call| call["to"] == "app.db"));
+        for node in ["app1", "app2"] {
+            assert!(calls.iter().any(|call| call["node"] == node), "no statement of {node}");
+        }
     }
 }
 

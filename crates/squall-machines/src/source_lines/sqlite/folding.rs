@@ -59,7 +59,10 @@ pub(crate) fn fold(
             if let Some(result) = &mut statement.result {
                 result.returned_ms = returned.unwrap_or(place).at_ms;
             }
-            if execution.is_valid && databases.0.contains_key(&*statement.path) {
+            if execution.is_valid
+                && let Some(database) = databases.0.get(&*statement.path)
+            {
+                statement.is_shared = database.is_shared;
                 let kind = ActivityKind::Sqlite(Box::new(statement));
                 let activity = execution.source.into_activity(place.at_ms, node, kind);
                 edits.additions.push((place.index, Some(execution.executed), activity));

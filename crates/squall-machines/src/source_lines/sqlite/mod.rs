@@ -40,6 +40,8 @@ const TRACERS_MAX: usize = 128;
 pub struct SqliteStatement {
     /// The file of the connection's main database.
     pub path: Arc<str>,
+    /// Whether the other nodes have the same file at that path.
+    pub is_shared: bool,
     /// The number of the connection on its node.
     pub connection: u64,
     /// The text, with its parameters.
@@ -122,12 +124,13 @@ impl Observer {
             SqliteEvent::BreakpointHit { registers } => {
                 self.hit_breakpoint(effect, &Registers::decode(registers)?, source)?;
             }
-            SqliteEvent::Locked { path, data_path, kind, start, header } => {
+            SqliteEvent::Locked { path, data_path, is_shared, kind, start, header } => {
                 let data_path = data_path.as_deref().map(String::from_utf8_lossy);
                 let change = LockChange {
                     process: effect.real_process,
                     path: &String::from_utf8_lossy(path),
                     data_path: data_path.as_deref(),
+                    is_shared: *is_shared,
                     kind: *kind,
                     start: *start,
                     header,

@@ -38,6 +38,7 @@ pub(super) struct LockChange<'a> {
     pub(super) process: u32,
     pub(super) path: &'a str,
     pub(super) data_path: Option<&'a str>,
+    pub(super) is_shared: bool,
     pub(super) kind: u32,
     pub(super) start: u64,
     pub(super) header: &'a [u8],
@@ -86,6 +87,8 @@ struct Writer {
 pub(super) struct Database {
     /// Its name in the activity, if it is in the node's data directory.
     pub(super) data_path: Option<String>,
+    /// Whether the other nodes have the same file at its path.
+    pub(super) is_shared: bool,
     pub(super) transactions: Vec<Transaction>,
     /// The versions that it had whenever it was consistent and a process looked at it.
     pub(super) versions: Vec<(Mark, Version)>,
@@ -112,6 +115,7 @@ impl Databases {
         if change.start == PENDING_BYTE && self.0.len() < DATABASES_MAX {
             let database = self.0.entry(change.path.to_owned()).or_default();
             database.data_path = change.data_path.map(str::to_owned);
+            database.is_shared = change.is_shared;
         }
         let is_index = (WAL_WRITE_BYTE..PENDING_BYTE).contains(&change.start);
         let path = if is_index { change.path.strip_suffix(INDEX_SUFFIX)? } else { change.path };

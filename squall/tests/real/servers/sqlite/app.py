@@ -99,6 +99,7 @@ with open(f"{PATH}.lock", "w") as lock:
     first.execute(f"PRAGMA journal_mode = {JOURNAL_MODE}")
     time.sleep(0.003)
     first.executescript(f"PRAGMA synchronous = EXTRA; {SCHEMA} PRAGMA wal_checkpoint;")
+socketserver.TCPServer.allow_reuse_address = True
 if sys.argv[4:] == ["fork"]:
     first.close()
     socketserver.ForkingTCPServer(("", 8000), Handler).serve_forever()
