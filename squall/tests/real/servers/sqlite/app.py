@@ -93,7 +93,7 @@ class Handler(BaseHTTPRequestHandler):
 
 # While this connection is open, closing another one does not copy the WAL into the database.
 first = sqlite3.connect(PATH, isolation_level=None)
-with open(f"{PATH}.lock", "w") as lock:
+with open("startup.lock", "w") as lock:
     # SQLite does not wait for another node while it changes the journal mode.
     fcntl.lockf(lock, fcntl.LOCK_EX)
     first.execute(f"PRAGMA journal_mode = {JOURNAL_MODE}")
