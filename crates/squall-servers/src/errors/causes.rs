@@ -76,7 +76,7 @@ impl FailedRequest {
         let is_timely = (self.sent_ms..=self.ended_ms + LOG_DELAY_MS).contains(&trace.time_ms);
         is_timely
             && match self.kind {
-                FailureKind::NoStatus => trace.scope != Scope::Unknown,
+                FailureKind::Other => trace.scope != Scope::Unknown,
                 _ => trace.scope != Scope::Background,
             }
     }
@@ -102,7 +102,7 @@ pub(super) fn find_errors(record: &Record, has_warmed_up: bool) -> Vec<Applicati
         let is_error = match request.kind {
             FailureKind::UnexpectedStatus => has_warmed_up || !precedes_readiness(record, request),
             FailureKind::ExpectedStatus => false,
-            FailureKind::NoStatus => trace.is_some_and(is_unhandled),
+            FailureKind::Other => trace.is_some_and(is_unhandled),
         };
         if is_error {
             errors.push(ApplicationError { node, request: Some(request), trace });

@@ -91,7 +91,7 @@ enum FailureKind {
     /// A 5xx status that the mapping lists.
     ExpectedStatus,
     /// An unknown outcome without a status, such as a closed connection or a timeout.
-    NoStatus,
+    Other,
 }
 
 impl Record {
@@ -210,7 +210,7 @@ impl ErrorWatch {
             Some(status) if status.is_mapped => FailureKind::ExpectedStatus,
             Some(_) => FailureKind::UnexpectedStatus,
             None if error.is_none_or(Refusal::is_definite) => return,
-            None => FailureKind::NoStatus,
+            None => FailureKind::Other,
         };
         let count = record.failure_counts.entry(kind).or_default();
         *count += 1;
