@@ -1,6 +1,6 @@
 //! Adds the application's files to the model of accesses.
 //!
-//! A file operation takes no time and carries no ID, so only an observed handler identifies its task.
+//! A file operation takes no time and carries no ID, so only its handler identifies its task.
 
 use squall_collections::SortedMap;
 

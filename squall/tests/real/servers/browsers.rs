@@ -130,8 +130,8 @@ fn mistakes_in_rules_and_requests_are_explained() {
 fn a_drafted_file_logs_in_and_sends_the_recorded_requests() {
     let entry = |method: &str, path: &str, form: &str, location: &str| {
         let data = json!({ "mimeType": "application/x-www-form-urlencoded", "text": form });
-        let headers = json!([{ "name": "Referer", "value": "http://localhost:8000/" }]);
-        let url = format!("http://localhost:8000{path}");
+        let headers = json!([{ "name": "Referer", "value": "http://localhost/" }]);
+        let url = format!("http://localhost{path}");
         json!({
             "request": { "method": method, "url": url, "postData": data, "headers": headers },
             "response": { "status": 302, "redirectURL": location },

@@ -8,7 +8,7 @@ mod causes;
 mod conflicts;
 mod incidental;
 mod livelock;
-mod lost_data;
+mod lost_keys;
 mod nodes;
 mod reasons;
 mod requests;

@@ -103,7 +103,7 @@ fn a_node_js_stack_skips_the_frames_of_packages() {
 
 #[test]
 fn a_go_panic_is_placed_below_the_code_that_recovers() {
-    let log = "2024/01/02 03:04:05 http: panic serving [::1]:5000: assignment to nil map\n\
+    let log = "2024/01/02 03:04:05 http: panic serving 198.18.0.1:5000: assignment to nil map\n\
                goroutine 7 [running]:\nmain.guard.func1()\n\t/shop/guard.go:8 +0xbe\n\
                panic({0x1, 0x2})\n\t/go/src/runtime/panic.go:770 +0x132\n\
                strings.Repeat(...)\n\t/go/src/strings/strings.go:5\n\
