@@ -5,10 +5,11 @@
 //! a response among its variables decides. Where the search branches, all branches must agree.
 //!
 //! A client that queues its commands may send one within another request's code. The search then
-//! starts at the queued command's callback instead.
+//! starts at the queued command's callback instead, or at the promise that `fetch` has returned.
 
 use std::collections::BTreeMap;
 
+use super::fetch::{Deferred, find_deferred};
 use super::heap::{Heap, Type};
 use super::promises::Waiter;
 use super::{
@@ -55,7 +56,11 @@ pub(super) fn identify(heap: &Heap<'_>, frames: &[Frame]) -> Option<Executor> {
         let continuations = redis::resolvers(heap, queue)?.into_iter().map(owner).collect();
         return Some(Executor::Batch { continuations, lines: Vec::new() });
     }
-    let found = search.stack(frames, &files);
+    let found = match find_deferred(heap, frames) {
+        Some(Deferred::Fetch(promise)) => search.promise(promise),
+        Some(Deferred::Ambiguous) => return None,
+        None => search.stack(frames, &files),
+    };
     search.conclude(&found).map(Executor::Callback)
 }
 

@@ -4,6 +4,7 @@
 //! walk.
 
 mod continuations;
+mod fetch;
 mod heap;
 mod positions;
 mod promises;
@@ -16,6 +17,7 @@ use std::collections::BTreeMap;
 use squall_kernel::{CallEffect, RawStack};
 use squall_runtimes::versions;
 
+use self::fetch::Deferred;
 use self::heap::{Build, Heap, Layout, Type};
 use super::process::{Process, mappings};
 use super::{Detected, FRAMES_MAX, Runtime, SourceLine, Stack, UnsupportedRuntime};
@@ -85,7 +87,11 @@ impl Runtime for Node {
 
         let heap = Heap { process, layout: &self.layout };
         let Some(queue) = redis::find_queue(&heap, &frames) else {
-            let promise = self.lines.add_frames(&heap, &frames, &maps, stack)?;
+            let promise = match fetch::find_deferred(&heap, &frames) {
+                Some(Deferred::Fetch(promise)) => promise,
+                Some(Deferred::Ambiguous) => return None,
+                None => self.lines.add_frames(&heap, &frames, &maps, stack)?,
+            };
             return self.lines.add_waiters(&heap, promise, stack);
         };
         for resolver in redis::resolvers(&heap, queue)? {
