@@ -2,7 +2,7 @@
 //!
 //! The programs in `attribution/` pass each request's number on, which squall takes for no ID.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::process::Command;
 
@@ -19,7 +19,8 @@ fn read_lines(shell: &Shell, name: &str) -> Vec<Value> {
 }
 
 /// Runs `command` as the node `app`, and asserts that each call has the client that caused it.
-fn assert_attributed(shell: &Shell, command: &str) {
+/// Returns those calls.
+fn assert_attributed(shell: &Shell, command: &str) -> Vec<Value> {
     let file = format!(
         r#"check = "true"
 nodes.db = {{ peer_port = 8000, run = "exec python3 -S app.py threads", healthcheck = "sleep 1" }}
@@ -35,16 +36,19 @@ http.run = {{ ask = "POST /{{number}}", 200 = {{}} }}
 
     let mut clients = BTreeMap::from([("GET /background".to_owned(), Value::Null)]);
     for event in read_lines(shell, "trace.jsonl").iter().filter(|event| event["name"] == "run") {
-        clients.insert(format!("GET /{}", event["body"]["number"]), event["a"].clone());
+        let number = &event["body"]["number"];
+        clients.insert(format!("GET /{number}"), event["a"].clone());
+        clients.insert(format!("POST /{number} note"), event["a"].clone());
     }
 
     // The requests that test a node's recovery are not in the trace.
     let mut calls = read_lines(shell, "node-logs/activity.jsonl");
     calls.retain(|line| line["text"].as_str().is_some_and(|text| clients.contains_key(text)));
-    assert!(clients.len() > 10 && calls.len() > 2 * clients.len(), "{calls:#?}");
-    for call in calls {
+    assert!(clients.len() > 20 && calls.len() > clients.len(), "{calls:#?}");
+    for call in &calls {
         assert_eq!(call["sender"]["client"], clients[call["text"].as_str().unwrap()], "{call}");
     }
+    calls
 }
 
 #[test]
@@ -68,6 +72,24 @@ fn node_callbacks_serve_the_response_that_awaits_them() {
     let shell = Shell::new();
     fs::write(shell.path("app.js"), include_str!("attribution/app.js")).unwrap();
     assert_attributed(&shell, "node app.js");
+}
+
+#[test]
+#[ignore = "needs Node.js"]
+fn node_fetch_keeps_its_request_and_line_on_new_and_reused_connections() {
+    let shell = Shell::new();
+    fs::write(shell.path("fetch.js"), include_str!("attribution/fetch.js")).unwrap();
+    let calls = assert_attributed(&shell, "node fetch.js");
+
+    for method in ["GET", "POST"] {
+        let has_method = |call: &&Value| call["text"].as_str().unwrap().starts_with(method);
+        let own = Vec::from_iter(calls.iter().filter(has_method));
+        let connections: BTreeSet<_> = own.iter().map(|call| call["connection"].as_u64()).collect();
+        assert!((2..own.len()).contains(&connections.len()), "{own:#?}");
+    }
+    for call in &calls {
+        assert!(call["code"][0]["code"].as_str().unwrap_or("").contains("await fetch("), "{call}");
+    }
 }
 
 #[test]

@@ -40,7 +40,9 @@ class Handler(http.server.BaseHTTPRequestHandler):
         self.wfile.write(RESPONSE)
 
     def do_POST(self):
-        handle(self.path)
+        self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        if sys.argv[2:]:
+            handle(self.path)
         self.wfile.write(RESPONSE)
 
 
