@@ -110,15 +110,29 @@ impl Simulation {
         limit: Duration,
         loses_power: bool,
     ) -> Option<String> {
+        self.crash_with_effect(node, point, limit, loses_power).await.0
+    }
+
+    /// Like [`Simulation::crash_at`], but also returns whether the crash has tested anything. Only
+    /// a power loss on a node that has written nothing has not.
+    #[doc(hidden)]
+    pub async fn crash_with_effect(
+        &self,
+        node: usize,
+        point: CrashPoint,
+        limit: Duration,
+        loses_power: bool,
+    ) -> (Option<String>, bool) {
         if loses_power {
             self.interrupt_writes(node);
         }
         let operation = self.await_stop(node, point.into_frame(), limit).await;
-        match loses_power {
-            true => drop(self.lose_power(node, None)),
-            false => self.kill(node, false),
+        if !loses_power {
+            self.kill(node, false);
+            return (operation, true);
         }
-        operation
+        let has_effect = self.lose_power(node, None) || operation.is_some();
+        (operation, has_effect)
     }
 
     /// See [`Machines::cut_power`](crate::Machines::cut_power).

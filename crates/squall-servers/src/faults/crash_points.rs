@@ -49,8 +49,10 @@ impl Nemesis {
         let (logs, effects) = (Rc::clone(&self.logs), self.effects.clone());
         self.connector.restarts.set_incarnation(node, None);
         self.connector.queues.push(node, async move {
-            let operation = simulation.crash_at(node, point, limit, loses_power).await;
-            effects.record(id, operation.is_some());
+            // The node also crashes if the operation does not come in time.
+            let (operation, has_effect) =
+                simulation.crash_with_effect(node, point, limit, loses_power).await;
+            effects.record(id, has_effect);
             let text = operation.map_or(verb.to_owned(), |it| format!("{verb} after {it}"));
             logs.append_marker(node, &text);
             logs.add_line_to_trace(node, &format!("[squall] {text}"));

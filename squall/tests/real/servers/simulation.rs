@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use serde_json::Value;
 use squall_harness::{quick_or_thorough, wait_until};
 
 use super::{example_shell, run_cluster_test, shell_with_set_servers, write_cluster_file};
@@ -74,6 +75,25 @@ fn a_node_is_killed_right_after_a_file_operation() {
     assert!(shell.read("store/latest/node-logs/n1.log").contains(" s: killed after "));
     let refused = run_cluster_test(&example_shell(), "strong.toml --nemesis kill-between-writes");
     assert!(refused.assert_code(64).stderr.contains("add --clock virtual"));
+}
+
+#[test]
+fn a_crash_at_the_end_of_its_wait_counts_as_a_fault() {
+    let faults = r#"faults = [{ do = "kill-between-writes", at = "1s", for = "1s" }]"#;
+    let shell = shell_with_set_servers(1, "unsynced plain", faults);
+    simulate(&shell).assert_code(0);
+    let mut plan: Value = serde_json::from_str(&shell.read("store/latest/plan.json")).unwrap();
+    plan["events"][0]["point"] = "removing absent, then creating absent".into();
+
+    for (loses_power, name, code) in [(false, "kill-between-writes", 0), (true, "power", 1)] {
+        plan["events"][0]["power"] = loses_power.into();
+        plan["knobs"]["cluster"]["power"] = loses_power.into();
+        fs::write(shell.path("late.json"), plan.to_string()).unwrap();
+        let replayed = shell.run("replay late.json");
+        let report = &replayed.assert_code(code).stdout;
+        assert!(report.contains(&format!("faults     {name} 1")), "{report}");
+        assert!(!report.contains("did not count"), "{report}");
+    }
 }
 
 #[test]

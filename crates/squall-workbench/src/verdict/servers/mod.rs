@@ -32,6 +32,9 @@ const KEEPS_PROBES: &str = "writes from before and after the faults can be read 
 const HISTORY_COMPLETE: &str = "the history contains every request";
 const NO_BYPASS: &str = "all traffic between nodes is subject to faults";
 
+/// The reason why a power loss does not count.
+const NOTHING_WRITTEN: &str = "its nodes wrote nothing to {dir}";
+
 static LOST_PROBE: Class = Class::new(
     "lost-probe",
     5,
@@ -215,7 +218,7 @@ pub fn explain_idle_fault(plan: &Plan, event: &EventPlan) -> &'static str {
         (None, Some(Family::Stall)) => "no thread reached such a point",
         (None, Some(Family::DiskFailure)) => "no call on a file failed",
         (None, Some(Family::Reset)) => "it found no connection",
-        _ if event.fault().is_some_and(Fault::needs_file_hooks) => "no such file operation came",
+        _ if fault_name(plan, event) == POWER => NOTHING_WRITTEN,
         (None, Some(Family::Crash | Family::Pause)) => "it affected no node",
         (None, _) => "it affected no packet",
     }
@@ -233,7 +236,7 @@ fn diagnose_idle_fault(plan: &Plan, event: &EventPlan) -> Option<(&'static str, 
             ("it did not affect a leader", "check the leader setting, or run longer")
         }
         _ if fault.needs_file_hooks() => return None,
-        _ if fault_name(plan, event) == POWER => ("its nodes wrote nothing to {dir}", store),
+        _ if fault_name(plan, event) == POWER => (NOTHING_WRITTEN, store),
         _ if fault.tears_writes() => ("the servers did not write to {dir} at the time", store),
         Family::Corruption => ("there was no data in {dir}", store),
         Family::Command => ("its command failed or timed out", "read node-logs/commands.log"),
