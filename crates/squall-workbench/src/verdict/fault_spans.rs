@@ -72,8 +72,23 @@ pub(crate) fn describe_applied_faults(
         }
     }
     struck.retain(|(_, span)| in_force.contains(span));
-    let describe = |(event, span)| AppliedFault { text: describe_fault(plan, event), span };
+    let describe = |(event, span): (usize, FaultSpan)| {
+        let text = describe_fault(plan, event) + describe_wait(plan, &plan.events[event]);
+        AppliedFault { text, span }
+    };
     struck.into_iter().map(describe).collect()
+}
+
+/// Returns a suffix for the description of a fault that crashes a server only after its start.
+fn describe_wait(plan: &Plan, event: &EventPlan) -> &'static str {
+    match event.fault().filter(|_| plan.has_servers()) {
+        Some(fault) if fault.needs_file_hooks() => " (first waits for a file operation)",
+        Some(fault) if fault.tears_writes() => " (first waits for a write)",
+        Some(_) if event.what == "kill" && event.words.get("power") == Some(&true.into()) => {
+            " (first waits for a sync)"
+        }
+        _ => "",
+    }
 }
 
 /// Returns the effect of a fault, given the name of its start event in a history.

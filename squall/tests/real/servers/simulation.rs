@@ -93,6 +93,8 @@ fn a_crash_at_the_end_of_its_wait_counts_as_a_fault() {
         let report = &replayed.assert_code(code).stdout;
         assert!(report.contains(&format!("faults     {name} 1")), "{report}");
         assert!(!report.contains("did not count"), "{report}");
+        let says_wait = report.contains("power loss n1 (first waits for a file");
+        assert_eq!(says_wait, loses_power, "{report}");
     }
 }
 
