@@ -62,7 +62,8 @@ fn explain_lack_of_success(spec: &OperationSpec, sent: &[&Operation<'_>]) -> Rea
             format!("make sure that {earlier} succeeds, and returns the field under \"from\""),
         ),
         (None, None) => {
-            (format!("no {name} was sent"), "raise its weight, or run longer".to_owned())
+            // The final writes, which are not in the history, may include one.
+            (format!("the load included no {name}"), "raise its weight, or run longer".to_owned())
         }
     };
     Reason { code: ReasonCode::Undecided, text, how_to_decide: how, numbers: Vec::new() }

@@ -403,6 +403,14 @@ struct CheckResults {
     findings: Vec<(Finding, u64)>,
 }
 
+/// Returns the workload's guarantee and its outcome.
+fn check_workload(workload: &Workload, seen: &CheckerInput<'_>) -> (&'static str, Outcome) {
+    let Some(plan) = servers::without_omitted_operations(seen.plan, seen.history) else {
+        return (workload.promise, (workload.check)(seen));
+    };
+    (servers::LISTED_OPERATIONS_SUCCEED, (workload.check)(&CheckerInput { plan: &plan, ..*seen }))
+}
+
 fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> CheckResults {
     let (history, knobs) = (&run.history, Knobs::of(plan));
     let mut faults = run.fault_spans.clone();
@@ -419,7 +427,7 @@ fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> Ch
     } else if let Some(workload) = workload {
         let wants_cores = cores == CounterexampleSearch::Find;
         let seen = CheckerInput { plan, history, faults: &faults, wants_cores };
-        let mut outcome = (workload.check)(&seen);
+        let (promise, mut outcome) = check_workload(workload, &seen);
         let requests = requests::split_into_requests(history, workload);
         let refused = requests::find_refused_functions(&requests, &faults);
         let unanswered = requests::unanswered_findings(&requests, &faults, |node| {
@@ -428,7 +436,7 @@ fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> Ch
         requests::explain_not_exercised(&refused, &mut outcome);
         requests::remove_unseen_anomalies(&requests, &mut outcome);
         let check_responses = response_checker(plan, outcome.verdict);
-        guarantees.push((workload.promise, outcome));
+        guarantees.push((promise, outcome));
         let options = response_check_options(&knobs, workload, &requests, faults.clone());
         let mut outcome = check_responses(&requests, &options);
         requests::explain_refusals(&refused, &mut outcome);

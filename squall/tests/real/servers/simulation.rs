@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use squall_harness::{quick_or_thorough, wait_until};
 
 use super::{example_shell, run_cluster_test, shell_with_set_servers, write_cluster_file};
@@ -96,6 +96,36 @@ fn a_crash_at_the_end_of_its_wait_counts_as_a_fault() {
         let says_wait = report.contains("power loss n1 (first waits for a file");
         assert_eq!(says_wait, loses_power, "{report}");
     }
+}
+
+#[test]
+fn only_a_shrunk_run_may_omit_an_operation() {
+    let shell = Shell::new();
+    fs::write(shell.path("server.py"), include_str!("set_server.py")).unwrap();
+    let file = r#"check = "true"
+time_limit = "1s"
+recovery = "1s"
+operations.common = { weight = 1000 }
+operations.rare = { weight = 1 }
+http.common = { ask = "GET /", 200 = {} }
+http.rare = { ask = "GET /", 200 = {} }
+[nodes.n1]
+port = 8000
+run = "exec python3 server.py append plain"
+env = { NAME = "{name}", DATA = "{dir}" }
+"#;
+    fs::write(shell.path("test.toml"), file).unwrap();
+    let flags = "test.toml --clock virtual --nemesis none --seed 1 --rate 5";
+    run_cluster_test(&shell, flags).assert_code(2).assert_stdout_contains("load included no rare");
+
+    // Shrinking replaces the load with a list of requests.
+    let mut plan: Value = serde_json::from_str(&shell.read("store/latest/plan.json")).unwrap();
+    plan["ops"]["from"] = plan["ops"]["to"].clone();
+    plan["knobs"]["asks"] =
+        json!([{ "at_us": 1000, "node": "n1", "f": "@slot", "args": ["0", "0"] }]);
+    fs::write(shell.path("shrunk.json"), plan.to_string()).unwrap();
+    let replayed = shell.run("replay shrunk.json");
+    replayed.assert_code(0).assert_stdout_contains("every operation in this run succeeds");
 }
 
 #[test]

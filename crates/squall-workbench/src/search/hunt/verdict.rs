@@ -21,7 +21,7 @@ use crate::run::runner::Runner;
 use crate::search::sweep::distinct_exceptions;
 use crate::verdict::check::{CheckedRun, check_run_without_minimizing};
 use crate::verdict::results::RunVerdict;
-use crate::verdict::servers::is_regular_result;
+use crate::verdict::servers::{LISTED_OPERATIONS_SUCCEED, is_regular_result};
 
 /// Maximum number of attempts to reproduce a violation in a nondeterministic program.
 const ATTEMPTS_MAX: usize = 5;
@@ -122,6 +122,9 @@ impl HuntRun {
         // A run that stops after its last request has still tested the workload's guarantee.
         let own = checked.promises.first().map(|(_, outcome)| outcome.verdict);
         let is_cut = checked.word == RunVerdict::Unknown && checked.end == End::Interrupted;
+        // A run that omits an operation is not enough for a hunt to hold.
+        let is_partial =
+            checked.promises.iter().any(|(name, _)| *name == LISTED_OPERATIONS_SUCCEED);
         let mut faults = checked.faults.clone();
         faults.remove("edit");
         for kind in super::plans::message_fault_kinds(plan) {
@@ -134,6 +137,9 @@ impl HuntRun {
             number,
             plan: Arc::clone(plan),
             word: match own.filter(|_| is_cut) {
+                _ if is_partial && (is_cut || checked.word == RunVerdict::Held) => {
+                    RunVerdict::NotExercised
+                }
                 Some(Verdict::Held) => RunVerdict::Held,
                 Some(Verdict::NotExercised) => RunVerdict::NotExercised,
                 _ => checked.word,

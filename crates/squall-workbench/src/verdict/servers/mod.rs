@@ -2,6 +2,7 @@
 
 mod application_errors;
 mod drivers;
+mod fixed_requests;
 mod own_check;
 
 use std::collections::BTreeMap;
@@ -18,6 +19,7 @@ use squall_world::real::{
 use squall_world::{EventPlan, Plan};
 
 pub(crate) use self::application_errors::SERVER_ERROR;
+pub(crate) use self::fixed_requests::{LISTED_OPERATIONS_SUCCEED, without_omitted_operations};
 use crate::plan::knobs::Knobs;
 use crate::plan::workloads::{Machine, Workload};
 use crate::run::clients::is_read_only;
