@@ -49,12 +49,12 @@ fn statements_show_their_values_results_and_lines_without_secrets() {
 
     let is_shown = |step: &&Value| step["kind"] == "call" && step["purpose"] != "housekeeping";
     let calls = activity.iter().filter(is_shown).skip_while(|step| step["ms"].as_i64() < Some(0));
-    let calls = Vec::from_iter(calls.take(5));
+    let calls = Vec::from_iter(calls.take(6));
     let request = text_of(calls[0]).split('\'').nth(1).unwrap();
     let describe = |call: &&Value| format!("{} ⇒ {}", text_of(call), text_of(&call["response"]));
     let insert = "INSERT INTO receipt (request, weight, password) VALUES ('R', 1.5, ***)";
     assert_eq!(
-        Vec::from_iter(calls.iter().map(describe).map(|text| text.replace(request, "R"))),
+        Vec::from_iter(calls[..5].iter().map(describe).map(|text| text.replace(request, "R"))),
         [
             &format!("{insert} ⇒ 1 row"),
             &format!("{insert} ⇒ ERROR: UNIQUE constraint failed ***"),
@@ -63,6 +63,7 @@ fn statements_show_their_values_results_and_lines_without_secrets() {
             "SELECT id FROM counter WHERE id > 1000 ⇒ (1001) (1002) (1003) …",
         ]
     );
+    assert_eq!(text_of(&calls[5]["response"]), "(0, 'noon', (binary), (binary))");
     assert!(calls.iter().all(|call| call["to"] == "app.db"));
     assert_eq!(calls[0]["code"][0]["code"], "database.execute(insert, values)");
     assert!(activity.iter().all(|step| step["kind"] != "file"), "{activity:?}");

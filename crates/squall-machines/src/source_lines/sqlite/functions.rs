@@ -9,6 +9,7 @@ const VALUE_BYTES_MAX: u64 = 8 << 10;
 pub(super) const SQL_BYTES_MAX: u64 = 64 << 10;
 /// Most strings end within this many bytes, which are read first.
 const SHORT_STRING_BYTES: u64 = 256;
+const SQLITE_BLOB: i32 = 4;
 const SQLITE_NULL: i32 = 5;
 
 /// The offsets of `sqlite3.aDb`, `Db.pBt`, `Btree.pBt` and `BtShared.pPager`.
@@ -32,6 +33,8 @@ pub(super) enum Function {
     Step,
     /// `(statement, index)`.
     Column(Type),
+    /// `(statement, index)`.
+    ColumnBytes,
     ColumnName,
     Reset,
     Finalize,
@@ -52,7 +55,7 @@ pub(super) enum Type {
     Other,
 }
 
-const FUNCTIONS: [(&str, Function); 35] = [
+const FUNCTIONS: [(&str, Function); 36] = [
     ("prepare", Function::Prepare { has_flags: false }),
     ("prepare_v2", Function::Prepare { has_flags: false }),
     ("prepare_v3", Function::Prepare { has_flags: true }),
@@ -80,6 +83,7 @@ const FUNCTIONS: [(&str, Function); 35] = [
     ("column_text16", Function::Column(Type::Other)),
     ("column_blob", Function::Column(Type::Blob)),
     ("column_value", Function::Column(Type::Other)),
+    ("column_bytes", Function::ColumnBytes),
     ("column_name", Function::ColumnName),
     ("reset", Function::Reset),
     ("finalize", Function::Finalize),
@@ -128,9 +132,13 @@ impl Registers {
     /// Returns the value that a call of [`Function::Column`] has returned, if it shows one.
     pub(super) fn column_value(&self, kind: Type, process: &Process) -> Option<SqliteValue> {
         match kind {
-            Type::Null => (to_int(self.result) == SQLITE_NULL).then_some(SqliteValue::Null),
-            // An empty blob is a null pointer too.
-            Type::Blob if self.result == 0 => None,
+            Type::Null => match to_int(self.result) {
+                SQLITE_NULL => Some(SqliteValue::Null),
+                SQLITE_BLOB => Some(SqliteValue::Blob),
+                _ => None,
+            },
+            // A value of any type can be read as a blob; see `read_untyped_value`.
+            Type::Blob => None,
             _ => Some(self.read_value(kind, self.result, None, process)),
         }
     }
@@ -160,6 +168,19 @@ impl Registers {
             Type::Blob => SqliteValue::Blob,
             Type::Other => SqliteValue::Unknown,
         }
+    }
+}
+
+/// Returns a value that a program has read as a blob without asking for its type, as Python's
+/// converters do. SQLite returns a number as its digits.
+pub(super) fn read_untyped_value(process: &Process, address: u64, length: u64) -> SqliteValue {
+    let bytes = (length <= VALUE_BYTES_MAX).then(|| process.bytes(address, length)).flatten();
+    let Some(bytes) = bytes else { return SqliteValue::Unknown };
+    let Ok(text) = String::from_utf8(bytes) else { return SqliteValue::Blob };
+
+    match text.parse::<i64>() {
+        Ok(number) if number.to_string() == text => SqliteValue::Integer(number),
+        _ => SqliteValue::Text(text),
     }
 }
 

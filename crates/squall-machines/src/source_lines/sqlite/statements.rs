@@ -5,7 +5,10 @@ use std::sync::Arc;
 
 use super::super::CallSource;
 use super::super::process::Process;
-use super::functions::{Function, Registers, SQL_BYTES_MAX, read_database_path, read_text, to_int};
+use super::functions::{
+    Function, Registers, SQL_BYTES_MAX, Type, read_database_path, read_text, read_untyped_value,
+    to_int,
+};
 use super::timeline::{Mark, Timeline};
 use super::{SqliteResult, SqliteStatement, SqliteValue};
 
@@ -71,6 +74,8 @@ struct Prepared {
     columns: Vec<String>,
     /// The execution in progress.
     execution: Option<usize>,
+    /// The index and the address of a column that has been read as a blob, until its length is.
+    untyped_column: Option<(usize, u64)>,
 }
 
 /// The connections and prepared statements of one process, by their addresses.
@@ -86,6 +91,12 @@ impl Statements {
     /// Returns whether the values that the program reads from a row are needed.
     pub(super) const fn wants_columns(&self) -> bool {
         !self.open_rows.is_empty()
+    }
+
+    /// Returns whether the length of a column is needed to read its value.
+    pub(super) fn wants_length(&self) -> bool {
+        let mut open = self.open_rows.iter().filter_map(|handle| self.prepared.get(handle));
+        open.any(|prepared| prepared.untyped_column.is_some())
     }
 
     /// Handles the start of a call. `source` reads the application's stack.
@@ -153,13 +164,11 @@ impl Statements {
             Function::Bind(_) | Function::ClearBindings => {
                 self.prepared.get_mut(&handle)?.parameters.clear();
             }
-            Function::Column(kind) if self.open_rows.contains(&handle) => {
-                let value = returned.column_value(kind, process)?;
-                log.bytes += value.size();
-                let result = log.result_of(self.prepared.get(&handle)?.execution?)?;
-                store(result.rows.last_mut()?, index?, value);
+            Function::Column(_) | Function::ColumnBytes if self.open_rows.contains(&handle) => {
+                let prepared = self.prepared.get_mut(&handle)?;
+                prepared.record_column(call.function, index?, returned, process, log)?;
             }
-            Function::Column(_) => {}
+            Function::Column(_) | Function::ColumnBytes => {}
             Function::ColumnName => {
                 let name = read_text(process, returned.result, NAME_BYTES_MAX)?;
                 let prepared = self.prepared.get_mut(&handle)?;
@@ -238,6 +247,7 @@ impl Statements {
                 parameters: Vec::new(),
                 columns: Vec::new(),
                 execution: None,
+                untyped_column: None,
             };
             self.prepared.insert(address?, prepared);
         }
@@ -248,6 +258,7 @@ impl Statements {
     fn advance(&mut self, call: &Call, code: i32, log: &mut Log) -> Option<()> {
         let [handle, ..] = call.registers.arguments;
         let prepared = self.prepared.get_mut(&handle)?;
+        prepared.untyped_column = None;
         if code == SQLITE_ROW {
             let result = log.note_return(call)?;
             result.has_more_rows = result.rows.len() == ROWS_MAX;
@@ -273,6 +284,44 @@ impl Statements {
         if let Some(Some(connection)) = self.connections.get_mut(&connection) {
             connection.last_ended = call.execution;
         }
+    }
+}
+
+impl Prepared {
+    /// Handles the return from a call that examines a column of the current row.
+    fn record_column(
+        &mut self,
+        function: Function,
+        index: usize,
+        returned: &Registers,
+        process: &Process,
+        log: &mut Log,
+    ) -> Option<()> {
+        let row = log.result_of(self.execution?)?.rows.last_mut()?;
+        let value = match function {
+            Function::Column(Type::Blob) => {
+                // An empty value is a null pointer, like `NULL`.
+                let is_known = row.get(index).is_some_and(|value| *value != SqliteValue::Unknown);
+                let is_needed = !is_known && returned.result != 0;
+                self.untyped_column = is_needed.then_some((index, returned.result));
+                return Some(());
+            }
+            Function::Column(kind) => {
+                // A conversion may free the memory that an earlier call has returned.
+                self.untyped_column = None;
+                returned.column_value(kind, process)?
+            }
+            _ => {
+                let (_, address) = self.untyped_column.take_if(|(column, _)| *column == index)?;
+                let length = u64::try_from(to_int(returned.result)).ok()?;
+                read_untyped_value(process, address, length)
+            }
+        };
+
+        let size = value.size();
+        store(row, index, value);
+        log.bytes += size;
+        Some(())
     }
 }
 

@@ -61,8 +61,14 @@ impl Tracer {
         if !self.has_stopped {
             // A long result costs only two breakpoints for each further row.
             let wants_columns = self.statements.wants_columns();
+            let wants_length = self.statements.wants_length();
             for (address, function) in &self.functions {
-                if wants_columns || !matches!(function, Function::Column(_)) {
+                let is_wanted = match function {
+                    Function::Column(_) => wants_columns,
+                    Function::ColumnBytes => wants_length,
+                    _ => true,
+                };
+                if is_wanted {
                     wanted.insert(*address);
                 }
             }

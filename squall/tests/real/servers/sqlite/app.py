@@ -25,7 +25,7 @@ CREATE TABLE IF NOT EXISTS receipt (request TEXT UNIQUE, counter INTEGER, weight
 
 
 def connect() -> sqlite3.Connection:
-    database = sqlite3.connect(PATH, isolation_level=None)
+    database = sqlite3.connect(PATH, isolation_level=None, detect_types=sqlite3.PARSE_COLNAMES)
     database.execute(f"PRAGMA synchronous = {SYNCHRONOUS}")
     return database
 
@@ -60,6 +60,11 @@ def tour(database: sqlite3.Connection, key: int, request: str) -> None:
     database.execute("SELECT * FROM receipt WHERE request = ?", (request,)).fetchall()
     database.execute("UPDATE counter SET n = ?2 WHERE id = ?1", (-7, None))
     database.execute("SELECT id FROM counter WHERE id > 1000").fetchall()
+
+    # A converter makes Python read a value of any type as a blob.
+    sqlite3.register_converter("raw", bytes)
+    columns = """n "a [raw]", 'noon' "b [raw]", x'ff' "c [raw]", x'41' d"""
+    database.execute(f"SELECT {columns} FROM counter WHERE id = 1001").fetchall()
 
 
 def find_problem(database: sqlite3.Connection) -> str:
