@@ -67,6 +67,9 @@ impl Cluster {
         }
         let accepted = accepted.map_err(|finding| seen.findings.push(finding)).unwrap_or_default();
         seen.marks.push((real::FINAL_WRITES.to_owned(), accepted.len() as u64));
+        if connector.config.plan.events.is_empty() {
+            connector.errors.report_rejected_writes(&connector.config.file.operations, seen);
+        }
         let written =
             probes.read_backs.iter().zip(accepted).filter(|(_, is_accepted)| *is_accepted);
         let written: Vec<_> = written.map(|(it, _)| it.clone()).collect();

@@ -60,6 +60,9 @@ pub const ONE_AT_A_TIME_KNOB: &str = "one_at_a_time";
 pub const ONE_AT_A_TIME_PREFIX: &str = "one request at a time with the error ";
 /// The mark that counts the responses before the first fault. It needs [`FAIL_ON_ERRORS_KNOB`].
 pub const RESPONSES_BEFORE_FAULTS: &str = "responses before the first fault";
+/// The mark for a run without faults in which every write of the load got a 4xx status that the
+/// mapping lacks, and a final write failed too. It holds one of those statuses.
+pub const REJECTED_WRITES: &str = "status of the rejected writes";
 /// The knob that holds the digest of each simulated service's image.
 pub const IMAGES_KNOB: &str = "images";
 /// The mark that counts the exits that a restart policy has covered. It exists if there were any.
@@ -122,6 +125,7 @@ pub fn is_reserved_mark(name: &str) -> bool {
     [PACKETS, AFFECTED, CHECK_RUNS, READ_BACKS, ASSERTIONS, FINAL_WRITES, STALL_MS, WRITE_DELAY_MS]
         .contains(&name)
         || [DRIVER_RUNS, SKIPPED_TESTS, RESTARTS, RESPONSES_BEFORE_FAULTS].contains(&name)
+        || name == REJECTED_WRITES
         || [IDLE_FAULT_PREFIX, ERROR_REQUEST_PREFIX, ONE_AT_A_TIME_PREFIX]
             .iter()
             .any(|prefix| name.starts_with(prefix))

@@ -9,12 +9,15 @@ use squall_terminal::out::{escape_for_display, pluralize, shell_quote};
 use squall_terminal::secrets::mask_values;
 use squall_workbench::CheckedRun;
 use squall_workbench::server_hunt::OneAtATime;
+use squall_world::real::REJECTED_WRITES;
 
 use super::report::{write_command_row, write_row};
 use crate::test::server_report::SETTING_ADVICE;
 
 /// Maximum number of operations whose responses are quoted.
 const RESPONSES_MAX: usize = 4;
+const FORBIDDEN_HINT: &str = "HTTP 403 often means that a session or a CSRF token is missing. \
+    Check login and headers in the cluster file's [browser] table";
 
 /// The first run in which an application had errors that are only warnings.
 pub(crate) struct ErrorRun {
@@ -22,10 +25,13 @@ pub(crate) struct ErrorRun {
     pub(crate) checked: CheckedRun,
 }
 
-/// A run at the start of a hunt in which no request succeeded.
+/// A run at the start of a hunt in which no request succeeded, or every write was rejected.
 pub(crate) struct FailedTrial {
     dir: PathBuf,
     requests: u64,
+    has_successful_reads: bool,
+    /// Whether writes were rejected with status 403.
+    is_forbidden: bool,
     /// The first error of each operation.
     responses: BTreeMap<String, String>,
     /// The node and the text of each line that is quoted from a log.
@@ -62,12 +68,30 @@ impl FailedTrial {
 
         let requests = events().filter(|event| event.kind == Kind::Invoke).count() as u64;
         let mask = |(node, line): (String, String)| (node, mask_values(&line).into_owned());
-        Self { dir, requests, responses, logs: logs.into_iter().map(mask).collect() }
+        Self {
+            dir,
+            requests,
+            has_successful_reads: events().any(|event| event.kind == Kind::Ok),
+            is_forbidden: checked.goals.get(REJECTED_WRITES) == Some(&403),
+            responses,
+            logs: logs.into_iter().map(mask).collect(),
+        }
+    }
+
+    pub(super) const fn closing_line(&self) -> &'static str {
+        match self.has_successful_reads {
+            true => "The hunt has stopped: it can test nothing until a write succeeds.",
+            false => "The hunt has stopped: it can test nothing until a request succeeds.",
+        }
     }
 
     pub(super) fn write_rows(&self, out: &mut String) {
         let requests = pluralize(self.requests, "request");
-        write_row("tried", &format!("a trial run with {requests}, of which none succeeded"), out);
+        let result = match self.has_successful_reads {
+            true => "in which every write was rejected",
+            false => "of which none succeeded",
+        };
+        write_row("tried", &format!("a trial run with {requests}, {result}"), out);
         for (index, (operation, text)) in self.responses.iter().take(RESPONSES_MAX).enumerate() {
             let name = if index == 0 { "response" } else { "" };
             write_row(name, &escape_for_display(&format!("{operation}: {text}")), out);
@@ -79,6 +103,10 @@ impl FailedTrial {
         }
         if self.logs.is_empty() {
             write_row("logged", "nothing", out);
+        }
+        if self.is_forbidden {
+            write_row("hint", FORBIDDEN_HINT, out);
+            write_command_row("help", "squall help web-applications logins", out);
         }
         write_command_row("saved", &shell_quote(&self.dir.to_string_lossy()), out);
     }

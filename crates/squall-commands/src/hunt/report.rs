@@ -380,7 +380,7 @@ impl HuntOutcome {
             RunVerdict::Broken | RunVerdict::NodeError => out.push_str(closing_line(verdict)),
             _ if stop::is_requested() => out.push_str("The hunt was interrupted."),
             _ if self.failed_trial.is_some() => {
-                out.push_str("The hunt has stopped: it can test nothing until a request succeeds.");
+                out.extend(self.failed_trial.as_ref().map(FailedTrial::closing_line));
             }
             RunVerdict::Unknown if !self.undecided.is_empty() => {
                 out.push_str("Some runs had no verdict, so they may hide lost data.");

@@ -7,6 +7,7 @@
 
 mod causes;
 mod excerpts;
+mod rejections;
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -14,10 +15,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 use squall_clients::HttpStatus;
 use squall_node::{Refusal, code};
+use squall_workload::operations::OperationSpec;
 use squall_world::exception::stack_traces::StackTraceScanner;
 use squall_world::real::{
     APPLICATION_ERROR, ERROR_REQUEST_PREFIX, FAIL_ON_ERRORS_KNOB, ONE_AT_A_TIME_KNOB,
-    RESPONSES_BEFORE_FAULTS,
+    REFUSES_WRITES, REJECTED_WRITES, RESPONSES_BEFORE_FAULTS,
 };
 use squall_world::{Finding, Plan};
 use tokio::sync::{Mutex, MutexGuard};
@@ -26,6 +28,7 @@ use tokio::time::Instant;
 use self::causes::{ApplicationError, exception_name};
 pub use self::excerpts::LogExcerpt;
 pub(crate) use self::excerpts::add_server_logs;
+use self::rejections::Rejections;
 use crate::new_finding;
 use crate::runtime::{Observations, RuntimeConfig};
 
@@ -62,6 +65,7 @@ struct Record {
     failures: Vec<FailedRequest>,
     failure_counts: BTreeMap<FailureKind, usize>,
     responses: u64,
+    rejections: Rejections,
 }
 
 /// The start of a request.
@@ -204,6 +208,7 @@ impl ErrorWatch {
         if error.is_none() {
             record.first_success_ms.entry(operation.clone()).or_insert(sent_ms);
         }
+        record.rejections.record(&operation, status.as_ref());
 
         let kind = match &status {
             Some(status) if status.code < 500 => return,
@@ -228,6 +233,19 @@ impl ErrorWatch {
                 ended_ms,
             };
             record.failures.push(failure);
+        }
+    }
+
+    /// Adds the mark [`REJECTED_WRITES`] if it applies. The final writes must have been made.
+    pub(crate) fn report_rejected_writes(
+        &self,
+        operations: &[OperationSpec],
+        observations: &mut Observations,
+    ) {
+        if observations.findings.iter().any(|finding| finding.code == REFUSES_WRITES)
+            && let Some(status) = self.record.borrow().rejections.status_of_writes(operations)
+        {
+            observations.marks.push((REJECTED_WRITES.to_owned(), status));
         }
     }
 

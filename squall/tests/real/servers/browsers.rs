@@ -93,6 +93,25 @@ fn a_wrong_password_ends_the_start_up() {
     assert!(ended.assert_code(69).stderr.contains(text), "{ended:#?}");
 }
 
+/// Adds a read that needs no earlier write, and shortens the wait for a request to succeed.
+const HOME_PAGE: [(&str, &str); 3] = [
+    ("[browser]", "init_timeout = '2s'\n[browser]"),
+    ("[operations]", "[operations]\nhome = { read_only = true }"),
+    ("[http]", "[http]\nhome = { ask = 'GET /', 200 = { kind = { match = 'type=(text)' } } }"),
+];
+
+#[test]
+fn a_hunt_stops_if_reads_succeed_but_every_write_is_forbidden() {
+    let edits = [("X-Csrf", "X-Wrong"), (r#" page = "/","#, "")];
+    let shell = forum("plain", &[&HOME_PAGE[..], &edits].concat());
+    let ended = shell.run("hunt --cluster cluster.toml --seed 1 --jobs 1 --runs 50");
+
+    let report = Vec::from_iter(ended.assert_code(2).stdout.split_whitespace()).join(" ");
+    for part in ["every write was rejected", "create: HTTP 403", "[browser]", "hunt has stopped"] {
+        assert!(report.contains(part), "no {part:?} in {}", ended.stdout);
+    }
+}
+
 #[test]
 fn a_missing_token_is_named_and_no_secret_is_saved() {
     let shell = forum("plain", &[("field._csrf", "meta.token")]);

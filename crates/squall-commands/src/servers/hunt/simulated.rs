@@ -52,7 +52,8 @@ pub(crate) fn search(
     outcome.counts = FindingCounts::new(hunt);
 
     // A lesson explains failed requests in its own terms.
-    if simulator.has_failed_trial() && !hunt.is_brief && !stop::is_requested() {
+    if !hunt.is_brief && !stop::is_requested() && may_be_futile(request, &simulator) {
+        let _progress = Progress::start(request, "longer trial run");
         // The trial run may have found that the servers need a longer warm-up.
         let plan = hunt.empty_plan(&simulator, request.runs.start);
         outcome.failed_trial = trial::confirm(request, plan)?;
@@ -64,6 +65,13 @@ pub(crate) fn search(
     // The report says so if the engine has no snapshots at all.
     let has_warned = first.knobs.contains_key(ENGINE_KNOB) || warn_about_boots(hunt, &simulator);
     search_after_trial(request, hunt, &simulator, outcome, has_warned)
+}
+
+/// Returns whether the trial run suggests that the hunt can test nothing.
+fn may_be_futile(request: &HuntRequest, simulator: &Simulator<'_>) -> bool {
+    // Reads and faults alone may have caused an earlier finding.
+    simulator.has_failed_trial()
+        || simulator.has_refused_write() && recheck_saved_findings(request, simulator).is_none()
 }
 
 /// `has_warned` says whether the user knows that the runs cannot use snapshots.

@@ -1,4 +1,4 @@
-//! Stops a hunt whose servers fail every request even without faults.
+//! Stops a hunt whose servers fail every request, or reject every write, even without faults.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -18,8 +18,8 @@ use crate::test::server_report::project_dir;
 const CONFIRMATION_MS: u64 = 3_000;
 const CONFIRMATION_REQUESTS: u64 = 20;
 
-/// Repeats a trial run that had no success, with a longer load. Returns the saved run if that has
-/// none either.
+/// Repeats a trial run that had no success or refused a write, with a longer load. Returns the
+/// saved run if no request succeeds in it, or every write is rejected.
 pub(super) fn confirm(
     request: &HuntRequest,
     mut plan: Plan,
@@ -31,7 +31,7 @@ pub(super) fn confirm(
     let plan = Arc::new(plan);
     let (saved, checked) = run_and_save(request, Arc::clone(&plan))?;
     let run = ServerRun::new(plan, checked);
-    if !run.has_no_success() || stop::is_requested() {
+    if !(run.has_no_success() || run.has_only_rejected_writes()) || stop::is_requested() {
         saved.abandon();
         return Ok(None);
     }

@@ -26,6 +26,7 @@ pub(crate) struct Simulator<'r> {
     /// Whether a second boot tests that runs repeat. A finding is always run again in any case.
     pub(crate) compares_boots: bool,
     has_no_success: AtomicBool,
+    has_refused_write: AtomicBool,
     _scratch: Arc<Scratch>,
 }
 
@@ -41,6 +42,7 @@ impl<'r> Simulator<'r> {
             snapshots,
             compares_boots: true,
             has_no_success: AtomicBool::new(false),
+            has_refused_write: AtomicBool::new(false),
             _scratch: scratch,
         })
     }
@@ -55,12 +57,18 @@ impl<'r> Simulator<'r> {
         self.has_no_success.load(Ordering::Relaxed)
     }
 
+    /// Returns whether a final write of the trial run has failed.
+    pub(crate) fn has_refused_write(&self) -> bool {
+        self.has_refused_write.load(Ordering::Relaxed)
+    }
+
     /// Takes and tests the first snapshot. Returns the runs that have booted the servers.
     pub(super) fn make_trial_runs(&self, plan: &Plan) -> Result<Vec<ServerRun>, Failure> {
         let begun = Instant::now();
         let mut runs = vec![self.run(plan.clone(), &[])?];
         let is_slow = begun.elapsed() > SLOW_BOOT;
         self.has_no_success.store(runs[0].has_no_success(), Ordering::Relaxed);
+        self.has_refused_write.store(runs[0].has_refused_final_write(), Ordering::Relaxed);
         self.verify_branch(plan.clone(), runs[0].checked.hash);
         let has_snapshots = self.snapshots.branches() > 0 && self.snapshots.obstacle().is_none();
         if self.compares_boots && !(is_slow && has_snapshots) {

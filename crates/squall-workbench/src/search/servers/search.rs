@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use squall_history::Kind;
 use squall_terminal::exit::Failure;
-use squall_world::real::{CHECK_CRASHED, DRIVER_RUNS, TEST_ERROR};
+use squall_world::real::{CHECK_CRASHED, DRIVER_RUNS, REFUSES_WRITES, REJECTED_WRITES, TEST_ERROR};
 
 use super::confirmation::compare_without_faults;
 use super::explorer::{Coverage, Explorer};
@@ -59,6 +59,20 @@ impl ServerRun {
             && !self.checked.goals.contains_key(DRIVER_RUNS)
             && results.clone().next().is_some()
             && results.all(|event| event.kind != Kind::Ok)
+    }
+
+    /// Returns whether it has no violation and no drivers, but one of its final writes has failed.
+    #[must_use]
+    pub fn has_refused_final_write(&self) -> bool {
+        !self.has_failed()
+            && !self.checked.goals.contains_key(DRIVER_RUNS)
+            && self.has_finding(REFUSES_WRITES)
+    }
+
+    /// Returns whether it has no violation, and every write has been rejected with a 4xx status.
+    #[must_use]
+    pub fn has_only_rejected_writes(&self) -> bool {
+        self.has_refused_final_write() && self.checked.goals.contains_key(REJECTED_WRITES)
     }
 
     /// Returns whether this run has the same kind of violation as another.
