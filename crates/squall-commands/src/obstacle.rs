@@ -30,7 +30,7 @@ impl From<Failure> for Obstacle {
         match failure.cause() {
             Cause::NotSimulated => Self::Unsupported(failure),
             Cause::OverLimit => Self::OverLimit(failure),
-            Cause::Rejected => Self::Rejection(failure),
+            Cause::Rejected | Cause::RejectedOverHttp => Self::Rejection(failure),
             _ => Self::ServerFailure(failure),
         }
     }
@@ -77,6 +77,7 @@ impl Obstacle {
         match self {
             Self::Divergence | Self::Unsupported(_) => impossible(&self.into_text()),
             Self::OverLimit(failure) => failure,
+            Self::Rejection(failure) if failure.cause() == Cause::RejectedOverHttp => failure,
             // Most servers that fail to start would do so on any kernel.
             Self::ServerFailure(failure) | Self::Rejection(failure) => {
                 Failure::environment(format!(

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::Value;
-use squall_clients::{SendOutcome, Session};
+use squall_clients::{HttpStatus, SendOutcome, Session};
 use squall_node::{Refusal, code};
 use squall_terminal::stop;
 use squall_workload::{ProbeRequests, Request};
@@ -29,10 +29,27 @@ const RENUMBERED_ONLY_TIME: Duration = Duration::from_secs(5);
 pub(crate) enum Readiness {
     /// Holds the fields of the response.
     Serving(Value),
-    /// The node responded with this error.
-    Refusing(String),
+    /// The node responded with this error, and with this status if the client uses a mapping.
+    Refusing(String, Option<HttpStatus>),
     /// The node did not respond, or the client found that the cluster is still forming.
     Starting(String),
+}
+
+impl Readiness {
+    pub(crate) const fn status(&self) -> Option<&HttpStatus> {
+        match self {
+            Self::Refusing(_, status) => status.as_ref(),
+            Self::Serving(_) | Self::Starting(_) => None,
+        }
+    }
+
+    /// Returns whether the response is typical of an application that serves only browsers.
+    pub(crate) fn may_need_browser(&self) -> bool {
+        self.status().is_some_and(|status| {
+            status.follows_redirect
+                || matches!(status.code, 301..=303 | 307 | 308 | 400 | 401 | 403)
+        })
+    }
 }
 
 impl Connector {
@@ -79,7 +96,7 @@ impl Connector {
                 Readiness::Serving(Value::Null)
             }
             Err(error) if error.code == code::TIMEOUT => Readiness::Starting(error.text),
-            Err(error) => Readiness::Refusing(error.text),
+            Err(error) => Readiness::Refusing(error.text, session.take_status()),
         }
     }
 
@@ -104,7 +121,7 @@ impl Connector {
             served_at = served_at.or(servers().next().map(|_| Instant::now()));
             let is_ready = |(node, state): (&usize, &Readiness)| match state {
                 Readiness::Serving(_) => true,
-                Readiness::Refusing(_) => {
+                Readiness::Refusing(..) => {
                     served_at.is_some_and(|at| at.elapsed() >= grace)
                         && servers().any(|(server, _)| file.are_peers(*node, *server))
                 }

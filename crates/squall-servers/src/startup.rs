@@ -23,6 +23,7 @@ use squall_config::Error;
 use squall_machines::{
     Change, ComposeStep, Exit, LaunchSpec, Machines, MachinesConfig, SimulationConfig, Status,
 };
+use squall_node::code;
 use squall_terminal::exit::{Cause, Failure};
 use squall_terminal::out::escape_for_display;
 use squall_terminal::stop;
@@ -55,6 +56,8 @@ use crate::{MISSING_FEATURE, REVISION_KNOB, new_finding, record_capabilities};
 const COMPOSE_ATTEMPTS_MAX: u32 = 5;
 /// Maximum number of characters shown from a line of a log.
 const LINE_CHARS_MAX: usize = 240;
+const BROWSER_HINT: &str = "if the application needs a login, cookies or the host name localhost, \
+    add a [browser] table; see squall help web-applications logins";
 
 /// A reason why the cluster did not start, and the log that may explain it.
 struct StartupError {
@@ -71,7 +74,7 @@ enum ErrorKind {
     /// The servers are running, and have caused this storm.
     Storm(Box<Finding>),
     /// An application has refused a login, or its first request until the step timed out.
-    Refused,
+    Refused { has_http_status: bool, may_need_browser: bool },
     /// The check has failed before any load.
     Check,
 }
@@ -186,8 +189,11 @@ pub(crate) async fn start(
             Ok(StartupOutcome::NotReady(connector.into()))
         }
         Some(_) => {
-            let is_refused = matches!(problem.kind, ErrorKind::Refused);
-            let cause = if is_refused { Cause::Rejected } else { Cause::NotReady };
+            let cause = match problem.kind {
+                ErrorKind::Refused { has_http_status: true, .. } => Cause::RejectedOverHttp,
+                ErrorKind::Refused { .. } => Cause::Rejected,
+                _ => Cause::NotReady,
+            };
             Err(explain_failure(problem, setting, &machines).with_cause(cause))
         }
         None if matches!(problem.kind, ErrorKind::Check) => {
@@ -209,7 +215,7 @@ fn describe_livelock(problem: &StartupError, connector: &Connector) -> Option<Fi
     match &problem.kind {
         ErrorKind::Failed | ErrorKind::Check => None,
         ErrorKind::Storm(finding) => Some(Finding::clone(finding)),
-        ErrorKind::Late | ErrorKind::Refused => {
+        ErrorKind::Late | ErrorKind::Refused { .. } => {
             let mut logs = connector.machines.nodes().iter().map(|node| &node.log);
             let node = logs.position(|log| Some(log) == problem.log.as_ref()).unwrap_or(0);
             Some(connector.describe_unready(node, &problem.error.text))
@@ -241,9 +247,13 @@ fn explain_failure(problem: StartupError, setting: &RuntimeConfig, machines: &Ma
 
         // The end of a long stack trace has only the frames of libraries.
         let exception = LogExcerpt::read(&log, &setting.file.project_dir()).exception;
-        if let Some(exception) = exception.filter(|_| matches!(problem.kind, ErrorKind::Refused)) {
+        let is_refused = matches!(problem.kind, ErrorKind::Refused { .. });
+        if let Some(exception) = exception.filter(|_| is_refused) {
             text.push_str(&format!("\nits last exception is {}", escape_for_display(&exception)));
         }
+    }
+    if matches!(problem.kind, ErrorKind::Refused { may_need_browser: true, .. }) {
+        text.push_str(&format!("\n{BROWSER_HINT}"));
     }
     text.extend(setting.file.guessed_servers_warning().map(|guess| format!("\n{guess}")));
     if let Some(missing) = simulation.map(|it| it.missing_features()) {
@@ -349,7 +359,9 @@ impl Startup<'_> {
             let line = file.settings.get(BROWSER).map_or(0, |table| table.line);
             let text = escape_for_display(&error.text).to_string();
             let log = &connector.machines.nodes()[node].log;
-            StartupError { kind: ErrorKind::Refused, ..startup_error(line, text, log) }
+            let has_http_status = error.code != code::TIMEOUT;
+            let kind = ErrorKind::Refused { has_http_status, may_need_browser: false };
+            StartupError { kind, ..startup_error(line, text, log) }
         })
     }
 
@@ -640,7 +652,7 @@ impl Startup<'_> {
         let late = || {
             let unserved = |node: usize| match BTreeMap::get(&states.borrow(), &node) {
                 Some(Readiness::Serving(_)) => None,
-                Some(Readiness::Refusing(why) | Readiness::Starting(why)) => {
+                Some(Readiness::Refusing(why, _) | Readiness::Starting(why)) => {
                     Some((node, why.clone()))
                 }
                 None => Some((node, "no response".to_owned())),
@@ -657,13 +669,8 @@ impl Startup<'_> {
                 .take()
                 .map(|it| format!("; the client's last error was: {}", escape_for_display(&it)));
             problem.error.text.extend(why);
-            let refuses = |state: &Readiness| matches!(state, Readiness::Refusing(_));
-            let is_application = !connector.config.file.operations.is_empty();
-            if matches!(problem.kind, ErrorKind::Late)
-                && is_application
-                && states.borrow().values().any(refuses)
-            {
-                problem.kind = ErrorKind::Refused;
+            if matches!(problem.kind, ErrorKind::Late) {
+                problem.kind = classify_unready(&connector.config, &states.borrow());
             }
             problem
         })?;
@@ -721,6 +728,20 @@ impl Startup<'_> {
         };
         let _wait = Wait::begin("a leader");
         self.wait_for_step(found, late).await
+    }
+}
+
+/// Returns the kind of error for nodes that have not served their first request in time.
+fn classify_unready(config: &RuntimeConfig, states: &BTreeMap<usize, Readiness>) -> ErrorKind {
+    let refuses = |state: &Readiness| matches!(state, Readiness::Refusing(..));
+    if config.file.operations.is_empty() || !states.values().any(refuses) {
+        return ErrorKind::Late;
+    }
+
+    let has_browser = config.file.settings.get(BROWSER).is_some();
+    ErrorKind::Refused {
+        has_http_status: states.values().any(|state| state.status().is_some()),
+        may_need_browser: !has_browser && states.values().any(Readiness::may_need_browser),
     }
 }
 

@@ -31,6 +31,8 @@ pub enum Cause {
     NotReady,
     /// An application is running, but has responded to the first requests with errors.
     Rejected,
+    /// An application has rejected the first requests with an HTTP response.
+    RejectedOverHttp,
 }
 
 /// Invalid command-line usage.

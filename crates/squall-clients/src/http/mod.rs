@@ -40,11 +40,13 @@ pub(crate) struct HttpClient {
     idle: BTreeMap<Address, SendRequest<String>>,
     /// The status and the path of the latest request, if it has had a response.
     last_status: Option<(u16, String)>,
+    /// Whether [`Self::send_following_redirects`] has followed one in its latest call.
+    was_redirected: bool,
 }
 
 impl HttpClient {
     pub(crate) const fn new(target: Target) -> Self {
-        Self { target, idle: BTreeMap::new(), last_status: None }
+        Self { target, idle: BTreeMap::new(), last_status: None, was_redirected: false }
     }
 
     /// Sends a request. Returns the status, and the body as JSON or else as a string.
@@ -66,7 +68,8 @@ impl HttpClient {
         is_mapped: &dyn Fn(u16) -> bool,
     ) -> Result<Response<Value>, Refusal> {
         let mut address = self.target.node_address();
-        for _ in 0..=REDIRECTS_MAX {
+        for redirects in 0..=REDIRECTS_MAX {
+            self.was_redirected = redirects > 0;
             let response = self.send_once(address, request.clone()).await?;
             let status = response.status().as_u16();
             // After 302 or 303, the server may already have executed the request.

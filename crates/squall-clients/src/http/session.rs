@@ -117,7 +117,8 @@ impl Session for MappedSession {
 
     fn take_status(&mut self) -> Option<HttpStatus> {
         let (code, path) = self.http.last_status.take()?;
-        Some(HttpStatus { code, path, is_mapped: std::mem::take(&mut self.is_mapped) })
+        let is_mapped = std::mem::take(&mut self.is_mapped);
+        Some(HttpStatus { code, path, is_mapped, follows_redirect: self.http.was_redirected })
     }
 }
 

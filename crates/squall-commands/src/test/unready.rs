@@ -21,8 +21,9 @@ pub(super) fn clean_up(
     run_dir: &SavedRunDir,
     store: &Path,
 ) -> Failure {
-    if matches!(failure.cause(), Cause::NotReady | Cause::Rejected) && plan.clock == ClockKind::Wall
-    {
+    let is_running =
+        matches!(failure.cause(), Cause::NotReady | Cause::Rejected | Cause::RejectedOverHttp);
+    if is_running && plan.clock == ClockKind::Wall {
         let dir = run_dir.path.display();
         print_stderr(&format!("squall: the plan and the servers' logs are saved in {dir}"));
         return failure;

@@ -249,7 +249,10 @@ impl Service {
                 // The line of the generated file would look like the place of the error.
                 let text = failure.text().strip_prefix(file).and_then(|it| it.split_once(": "));
                 let why = text.map_or(failure.text(), |(_, why)| why).to_owned();
-                let is_running = matches!(failure.cause(), Cause::NotReady | Cause::Rejected);
+                let is_running = matches!(
+                    failure.cause(),
+                    Cause::NotReady | Cause::Rejected | Cause::RejectedOverHttp
+                );
                 Ok(Err(StartFailure { why, is_running, is_missing: false }))
             }
             result => result.map(Ok),

@@ -91,6 +91,7 @@ fn a_wrong_password_ends_the_start_up() {
     let ended = forum("plain", &[("tulip-garden", "rose-garden")]).run(TEST);
     let text = "cluster.toml:5: login failed at POST /door: the password form came back";
     assert!(ended.assert_code(69).stderr.contains(text), "{ended:#?}");
+    assert!(!ended.stderr.contains("--clock wall"), "{ended:#?}");
 }
 
 /// Adds a read that needs no earlier write, and shortens the wait for a request to succeed.
@@ -110,6 +111,15 @@ fn a_hunt_stops_if_reads_succeed_but_every_write_is_forbidden() {
     for part in ["every write was rejected", "create: HTTP 403", "[browser]", "hunt has stopped"] {
         assert!(report.contains(part), "no {part:?} in {}", ended.stdout);
     }
+}
+
+#[test]
+fn a_redirect_to_the_login_without_a_browser_table_suggests_one() {
+    let table = &FILE[FILE.find("[browser]").unwrap()..FILE.find("[operations]").unwrap()];
+    let edits = [(table, ""), (r#" page = "/","#, "")];
+    let ended = forum("plain", &[&HOME_PAGE[..], &edits].concat()).run(TEST);
+    assert!(ended.assert_code(69).stderr.contains("add a [browser] table"), "{ended:#?}");
+    assert!(!ended.stderr.contains("--clock wall"), "{ended:#?}");
 }
 
 #[test]
