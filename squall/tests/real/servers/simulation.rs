@@ -115,7 +115,7 @@ run = "exec python3 server.py append plain"
 env = { NAME = "{name}", DATA = "{dir}" }
 "#;
     fs::write(shell.path("test.toml"), file).unwrap();
-    let flags = "test.toml --clock virtual --nemesis none --seed 1 --rate 5";
+    let flags = "test.toml --clock virtual --nemesis none --rate 5";
     run_cluster_test(&shell, flags).assert_code(2).assert_stdout_contains("load included no rare");
 
     // Shrinking replaces the load with a list of requests.
