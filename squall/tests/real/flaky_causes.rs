@@ -59,6 +59,15 @@ fn a_race_in_node_names_both_callbacks() {
 }
 
 #[test]
+#[ignore = "needs Node.js"]
+fn a_failure_that_was_not_shrunk_blames_no_callbacks() {
+    let shell = Shell::new();
+    fs::write(shell.path("settings.cjs"), include_str!("races/settings.cjs")).unwrap();
+    let report = run(&shell, "hunt --runs 300 --no-shrink", "node settings.cjs");
+    assert!(!report.assert_code(1).stdout.contains("overtook"), "{report:?}");
+}
+
+#[test]
 fn a_hang_in_rust_lists_no_generated_lines() {
     let shell = Shell::new();
     let source = "use std::thread;\n#[test]\nfn waits() {\n    thread::park();\n}\n";

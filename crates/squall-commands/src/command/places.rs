@@ -112,8 +112,14 @@ struct Locator<'l> {
 }
 
 impl Places {
-    /// `is_flaky` says that other schedules are known to pass.
-    pub(super) fn find(runner: &Runner, run: &TestRun, is_flaky: bool) -> Option<Self> {
+    /// `is_flaky` says that other schedules are known to pass, and `is_minimal` that shrinking has
+    /// finished.
+    pub(super) fn find(
+        runner: &Runner,
+        run: &TestRun,
+        is_flaky: bool,
+        is_minimal: bool,
+    ) -> Option<Self> {
         let command = runner.simulated.as_ref().filter(|_| run.failure.is_some())?;
         let root = Project::around(&command.directory).root().to_owned();
         let mut locator =
@@ -147,8 +153,9 @@ impl Places {
             places.order = Some(locator.locate(step, &later, true));
         }
 
+        // Delays that the failure does not need also reorder callbacks, even in other tests.
         let depends_on_order = !run.delays.is_empty() || places.order.is_some();
-        if is_flaky && places.has_node && depends_on_order {
+        if is_flaky && is_minimal && places.has_node && depends_on_order {
             places.callbacks = find_inversion(runner, run).map(|inversion| CallbackOrder {
                 early: locator.locate_callback(&inversion.early),
                 late: locator.locate_callback(&inversion.late),

@@ -342,7 +342,7 @@ impl Report {
 
     fn locate(&mut self, run: &TestRun, runner: &Runner) {
         if self.places.is_none() {
-            self.places = Places::find(runner, run, self.is_flaky);
+            self.places = Places::find(runner, run, self.is_flaky, self.is_minimal);
         }
     }
 
