@@ -187,7 +187,7 @@ pub struct HttpStatus {
     pub path: String,
     /// Whether the mapping gives this response a meaning.
     pub is_mapped: bool,
-    /// Whether a client without a browser profile has followed a redirect to this response.
+    /// Whether the client has followed a redirect to this response.
     pub follows_redirect: bool,
 }
 

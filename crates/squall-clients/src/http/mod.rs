@@ -40,7 +40,7 @@ pub(crate) struct HttpClient {
     idle: BTreeMap<Address, SendRequest<String>>,
     /// The status and the path of the latest request, if it has had a response.
     last_status: Option<(u16, String)>,
-    /// Whether [`Self::send_following_redirects`] has followed one in its latest call.
+    /// Whether a redirect has led to the latest request.
     was_redirected: bool,
 }
 

@@ -159,7 +159,8 @@ impl<'a> Tab<'a> {
         let expects_login = self.is_logging_in && request.method() == Method::GET;
         let mut address = self.address;
         let mut follows_action = false;
-        for _ in 0..=REDIRECTS_MAX {
+        for redirects in 0..=REDIRECTS_MAX {
+            self.http.was_redirected = redirects > 0;
             let sent = self.exchange(address, request.clone()).await;
             let mut reply = sent.map_err(|error| doubt_if(follows_action, error))?;
             reply.follows_action = follows_action;
