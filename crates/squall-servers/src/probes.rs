@@ -166,7 +166,13 @@ impl Connector {
         let begun = Instant::now();
         let is_custom = !self.config.file.operations.is_empty();
         let _wait = Wait::begin("the final writes to succeed");
+
+        // Such writes are unlikely to succeed, and an application's error pages can be expensive.
+        let backs_off = self.config.has_revision(3)
+            && self.config.plan.events.is_empty()
+            && self.errors.has_only_rejected_writes(&self.config.file.operations);
         for write in writes {
+            let mut pause = 5 * PORT_POLL_INTERVAL;
             let renumbered = match self.config.plan.knobs.contains_key(REVISION_KNOB) {
                 true => self.numbering.renumber(&self.config.file.operations, write),
                 false => write.clone(),
@@ -199,7 +205,10 @@ impl Connector {
                     let name = self.config.plan.nodes[node].clone();
                     return Err(new_finding(REFUSES_WRITES, name, what, String::new(), help));
                 }
-                sleep(5 * PORT_POLL_INTERVAL).await;
+                sleep(pause).await;
+                if backs_off {
+                    pause = (2 * pause).min(deadline.saturating_duration_since(Instant::now()));
+                }
                 if accepted.is_empty() {
                     *delay = begun.elapsed();
                 }

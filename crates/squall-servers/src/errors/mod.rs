@@ -236,6 +236,11 @@ impl ErrorWatch {
         }
     }
 
+    /// Returns whether every write of the load got a 4xx status that the mapping lacks.
+    pub(crate) fn has_only_rejected_writes(&self, operations: &[OperationSpec]) -> bool {
+        self.record.borrow().rejections.status_of_writes(operations).is_some()
+    }
+
     /// Adds the mark [`REJECTED_WRITES`] if it applies. The final writes must have been made.
     pub(crate) fn report_rejected_writes(
         &self,
