@@ -29,7 +29,7 @@ DATA_DIR = "{dir}"
 BUG = "MISTAKE"
 "#;
 const RUN: &str =
-    "cluster.toml --clock virtual --engine shims --time-limit 5 --recovery 2 --rate 20 --seed 1";
+    "cluster.toml --clock virtual --engine shims --time-limit 5 --recovery 2 --rate 20";
 const MOVE: &str = r#"{ do = "move", nodes = ["n2"], at = "1s", for = "1s" }"#;
 const NOT_EXERCISED: &str = "move tested nothing";
 
