@@ -127,7 +127,7 @@ const fn optional_request_type(
     RequestType { is_required: false, ..required_request_type(name, inputs, outputs) }
 }
 
-/// What all sessions of a mapping share.
+/// The routes and settings that all sessions of a mapping share.
 pub(super) struct Routes {
     pub(super) by_type: BTreeMap<String, Route>,
     /// The value of each placeholder `env.NAME`.

@@ -172,7 +172,7 @@ impl Simulation {
         match segments.recv().await {
             Some(Segment::Accept) => Ok(end.into_stream(segments)),
             _ => {
-                // The same client tries the loopback address next.
+                // Keep the client's identity for its retry on the loopback address.
                 self.state().next_client = client.filter(|_| !ip.is_loopback());
                 Err(io::Error::other("connection refused"))
             }

@@ -72,7 +72,7 @@ struct Record {
 #[derive(Clone, Copy)]
 pub(crate) struct Submission {
     pub(crate) at: Instant,
-    /// The same moment on the World's clock, which the history uses.
+    /// The time of the submission on the World's clock, which the history uses.
     pub(crate) history_ns: u64,
 }
 

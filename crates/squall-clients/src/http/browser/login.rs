@@ -29,7 +29,7 @@ impl Tab<'_> {
     ) -> Result<Reply, Refusal> {
         let mut may_repeat = self.browsers.has_login();
         loop {
-            // Whatever becomes of the login, the operation has not been sent.
+            // If the login fails, the operation has not been sent, so it has had no effect.
             self.log_in().await.map_err(|error| unavailable_error(error.text))?;
 
             let (reply, is_login_page, is_harmless) = match self.submit(route, fields).await? {

@@ -14,7 +14,7 @@ use super::clauses::{
 use super::tokens::Token;
 use crate::traffic::pseudonyms::KeyValue;
 
-/// Whatever is nested more deeply is ignored.
+/// The maximum nesting depth. Deeper parts of a statement are ignored.
 const DEPTH_MAX: usize = 16;
 /// The keywords that end a list of tables or assignments, or a condition.
 const CLAUSES: &[&str] = &[
