@@ -53,3 +53,36 @@ fn members_with_server_only_certificates_use_a_second_one_for_peers() {
         "{untrusted:#?}"
     );
 }
+
+/// Follows "Rotate certificates" in docs/operations.md. A write needs both members, so it shows
+/// that they accept each other.
+#[test]
+#[ignore = "needs openssl"]
+fn members_change_their_certificate_authority_one_at_a_time() {
+    let shell = Shell::new();
+    create_certificates(&shell.path("old"));
+    create_certificates(&shell.path("new"));
+    let both = "mkdir public && cat old/ca.pem new/ca.pem > public/ca.pem";
+    assert!(run_shell_command(both, &shell.path("")));
+    fs::write(shell.path("strict.py"), STRICT_CLIENT).unwrap();
+    let members = [1, 2].map(|n| format!("n{n}=127.0.0.{n}:{}", free_port())).join(",");
+    let port = free_port();
+    let start = |n: usize, issuer: &str, trusted: &str| {
+        let line = format!(
+            "run raft-kv --me n{n} --members {members} --listen 127.0.0.{n}:{port} \
+             --tls-cert {issuer}/n{n}.pem --tls-key {issuer}/n{n}.key --members-ca {trusted}/ca.pem"
+        );
+        ChildGuard::spawn(shell.command(&line).stderr(Stdio::null()))
+    };
+    let write = || run_shell_command(&format!("python3 strict.py {port}"), &shell.path(""));
+    let mut running = [1, 2].map(|n| start(n, "old", "old"));
+    wait_until("the first write", write);
+
+    for (issuer, trusted) in [("old", "public"), ("new", "public"), ("new", "new")] {
+        for n in [1, 2] {
+            running[n - 1].stop();
+            running[n - 1] = start(n, issuer, trusted);
+            wait_until(&format!("a write after n{n} got {issuer} and {trusted}"), write);
+        }
+    }
+}
