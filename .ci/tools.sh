@@ -31,6 +31,15 @@ packages() {
   echo "$*" >"$directory/installed"
 }
 
+# locked_npm_packages DIRECTORY FLAG...: `npm ci` first deletes the packages, which another group
+# may be using, so it runs only if the lock file has changed.
+locked_npm_packages() (
+  cd "$1"
+  cmp --silent package-lock.json node_modules/.installed-lock.json && return
+  npm ci --silent "${@:2}"
+  cp package-lock.json node_modules/.installed-lock.json
+)
+
 # Installs the tools of these groups, and those that every step needs.
 install_tools() {
   local group name
@@ -86,9 +95,9 @@ install_clients() {
 
 install_browser() {
   debian_packages chromium:chromium npm:npm unzip:unzip
-  (cd tests/browser && npm ci --silent)
-  (cd site && npm ci --silent --ignore-scripts)
-  (cd crates/squall-learn/editor && npm ci --silent --ignore-scripts)
+  locked_npm_packages tests/browser
+  locked_npm_packages site --ignore-scripts
+  locked_npm_packages crates/squall-learn/editor --ignore-scripts
 }
 
 install_other_browsers() {
