@@ -31,7 +31,7 @@ impl ShimMachine {
                 return Ok(Pending::Time { has_seed: true, payload: self.name.clone().into() });
             }
             ["wait", wake, has_read_wall_clock] => {
-                program.futile_reads = 0;
+                program.futile_reads.count_progress();
                 let wake_us = u64::try_from(parse::<i128>(wake)?).ok();
                 self.kernel.wait(pid, wake_us, has_read_wall_clock == "1");
                 return Ok(Pending::Time { has_seed: true, payload: Vec::new() });
@@ -52,9 +52,8 @@ impl ShimMachine {
             _ => self.kernel.call_socket(pid, &words, payload),
         };
 
-        let is_futile = words[0] == "receive" && response.payload.is_empty();
         let program = self.programs.get_mut(&pid).expect("the program is running");
-        program.futile_reads = if is_futile { program.futile_reads + 1 } else { 0 };
+        program.futile_reads.count_call(words[0], &response);
         Ok(Pending::Ready(response))
     }
 

@@ -11,6 +11,7 @@
 
 mod calls;
 mod data_dir;
+mod futile_reads;
 mod observer;
 mod paths;
 mod process;
@@ -26,14 +27,13 @@ use squall_history::observations::{ObservationLog, ProcessEvent};
 use squall_kernel::{Command, Config, Frame, Segment, ShimKernel, ShimResponse, TURN_NS, Turn};
 
 use self::data_dir::DataDir;
+use self::futile_reads::FutileReads;
 use self::observer::Observer;
 use self::paths::Paths;
 use self::process::{Event, Process};
 use super::live::{self, Reply, Request};
 use super::mirror::Mirror;
 
-/// A program that reads nothing this often in a row, and never waits, is in an endless loop.
-const FUTILE_READS_MAX: u32 = 20_000;
 /// The stream ends below this belong to the connections of squall's own clients.
 const FIRST_MACHINE_END: u64 = 1 << 41;
 
@@ -89,8 +89,7 @@ struct Program {
     /// The response for which the process waits.
     pending: Option<Pending>,
     has_threads: bool,
-    /// The number of consecutive calls that have read nothing from a socket.
-    futile_reads: u32,
+    futile_reads: FutileReads,
 }
 
 /// A response that has not been sent yet.
@@ -208,7 +207,7 @@ impl ShimMachine {
             process,
             pending: None,
             has_threads: false,
-            futile_reads: 0,
+            futile_reads: FutileReads::default(),
         };
         self.programs.insert(pid, program);
         Ok(())
@@ -246,7 +245,7 @@ impl ShimMachine {
                 Event::Call(call) if call.line == "record" => {
                     self.observe(pid, ProcessEvent::Recorded(call.payload));
                 }
-                Event::Call(_) if program.futile_reads > FUTILE_READS_MAX => {
+                Event::Call(_) if program.futile_reads.is_endless() => {
                     return self.hang(pid, "keeps reading from a socket that has no more data");
                 }
                 Event::Call(call) => {
