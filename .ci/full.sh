@@ -1,14 +1,14 @@
 # shellcheck shell=bash
 # The steps of the full tier. Sourced by .ci/run.
 
-# Every test that the README's command leaves out, except those of the runtimes' own steps.
+# Every ignored test, except those of slower-tests and of the runtimes' own steps.
 step_ignored_tests() {
   use_recent_go || return 0
   local filter skipped=() sweeps=(rules:: faulty_nodes:: determinism::)
   local others=(shims::go shims::node:: stars::go servers::lines::{go,node,python} real_histories)
   [[ $1 == servers ]] || others+=(servers::)
   [[ $1 != others ]] || others+=("${sweeps[@]}")
-  for filter in "${others[@]}"; do skipped+=(--skip "$filter"); done
+  for filter in "${others[@]}" $(slower_tests); do skipped+=(--skip "$filter"); done
   case $1 in
     servers) ! has_namespaces || ignored_tests "${skipped[@]}" servers:: ;;
     sweeps) THOROUGH=1 ignored_tests "${skipped[@]}" "${sweeps[@]}" ;;
@@ -44,15 +44,17 @@ step_server_shims() {
 
 # Repeats two kinds of test with more requests and kills than the README's command uses.
 step_more_rounds() {
-  ROUNDS=5 cargo test --workspace --locked --test real -- extremes:: pipelines::
+  ROUNDS=5 cargo test --workspace --locked --test real -- --include-ignored extremes:: pipelines::
 }
 
 # Repeats the modules whose tests otherwise take a sample, with all of their seeds and cases.
 step_thorough() {
-  local modules
+  local modules slower
   mapfile -t modules < <(tracked_files '*/tests/*.rs' | xargs -0 grep -l quick_or_thorough |
-    sed -E 's,(/mod)?\.rs$,::,; s,.*/tests/(it|real)/,,; s,/,::,g')
+    to_test_paths)
+  mapfile -t slower < <(slower_tests | grep -Ff <(printf '%s\n' "${modules[@]}"))
   THOROUGH=1 plain_tests --tests -- "${modules[@]}"
+  THOROUGH=1 plain_tests --tests -- --ignored --exact "${slower[@]}"
 }
 
 # Repeats a large run with another directory, home, time zone and build profile.

@@ -17,6 +17,7 @@ const RUNS: &[&str] = &[
 ];
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn analyze_reproduces_the_original_results() {
     for run in RUNS {
         let shell = Shell::new();

@@ -42,6 +42,7 @@ fn a_finding_is_shrunk_explained_and_replays_with_the_same_hash() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn the_result_is_the_same_for_any_number_of_jobs_and_shards() {
     let shell = Shell::new();
     let hunt = format!("{SYNOD} --runs {} --seed 3 --json", quick_or_thorough(24, 300));
@@ -112,6 +113,7 @@ fn the_next_hunt_tries_a_saved_finding_first_unless_it_must_be_deterministic() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn correct_nodes_of_every_workload_raise_no_alarm() {
     let shell = Shell::new();
     let runs = quick_or_thorough(3, 6);

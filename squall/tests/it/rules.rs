@@ -24,6 +24,7 @@ fn first_anomalous_seed(shell: &Shell, command: &str, rule: &Rule) -> Option<u64
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_sample_of_the_rules_prevents_anomalies() {
     // These workloads have short runs.
     let sample = ["clocks", "election", "lock", "placement", "store"]

@@ -20,6 +20,7 @@ fn additions_that_are_retried_during_a_pause_are_no_violation() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn broken_exits_with_1_and_shows_what_clients_observed() {
     let shell = Shell::new();
     let sweep = shell.run(&format!("{EARLY_ACK_TEST} --seeds 0..100 --json"));

@@ -49,6 +49,7 @@ const CASES: &[Case] = &[
 ];
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn beginner_mistakes_are_diagnosed() {
     let bin = python_bin_flag("tests/nodes/beginner.py");
     for_each_parallel(CASES, |(mistake, flags, code, finding, says)| {

@@ -154,6 +154,7 @@ fn a_line_has_its_call_stack() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_story_without_code_gives_the_reason_and_spares_an_unchanged_program() {
     // This node is deterministic, but notices the recorder.
     let source = fs::read_to_string(repo_path("tests/nodes/stale_cache.py")).unwrap();

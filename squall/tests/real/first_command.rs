@@ -42,6 +42,7 @@ fn the_first_command_shows_what_the_picture_promises() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn the_offered_commands_work_without_squall_in_the_path() {
     let shell = Shell::new();
     let report = run(&shell, DEMO).assert_code(0).stdout.clone();
@@ -61,6 +62,7 @@ fn the_offered_commands_work_without_squall_in_the_path() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_repeated_demo_keeps_an_edited_program() {
     let shell = Shell::new();
     run(&shell, DEMO).assert_code(0);

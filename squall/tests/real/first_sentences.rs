@@ -46,6 +46,7 @@ fn a_list_as_destination_is_named_instead_of_a_lua_error() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn the_exception_of_a_copy_comes_first() {
     let shell = start_with_mistake("40-cap", &[("node.send(peer,", "node.send(peer + 1,")]);
     let report = shell.run("learn check 40 --rules --star 1").stdout;

@@ -24,6 +24,7 @@ pub(crate) fn assertion(kind: &str, message: &str, hit: bool, condition: bool) -
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_race_is_found_with_its_delay_and_replays_even_with_a_print_statement() {
     let shell = Shell::new();
     fs::write(shell.path("test.sh"), RACE).unwrap();
@@ -58,6 +59,7 @@ fn a_date_that_changes_between_two_readings_is_found() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_command_that_cannot_be_tested_never_passes() {
     let shell = Shell::new();
     fs::write(shell.path("plain"), "").unwrap();
@@ -203,6 +205,7 @@ fn assertions_decide_the_verdict_on_both_clocks() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_deadlock_on_free_locks_names_its_line() {
     let shell = Shell::new();
     fs::write(shell.path("bank.c"), include_str!("races/bank.c")).unwrap();

@@ -35,6 +35,7 @@ fn run_with_short_lesson(shell: &Shell, line: &str) -> CommandOutput {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn each_submission_is_checked_on_its_own_whatever_its_progress_file_claims() {
     let shell = Shell::new();
     let solution = shell.run("learn solution 1 --lang python --anyway").stdout;

@@ -27,6 +27,7 @@ const MODES: &[(&str, i32, &str)] = &[
 ];
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn hostile_nodes_do_no_harm() {
     let bin = python_bin_flag("tests/nodes/hostile.py");
     for_each_parallel(MODES, |(mode, code, finding)| {

@@ -203,6 +203,7 @@ require("node:readline").createInterface({ input: process.stdin }).on("line", (l
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn an_endless_exchange_is_reported_as_a_message_storm() {
     let shell = install_python(
         "@node.on('echo')

@@ -251,6 +251,7 @@ fn an_endless_loop_is_a_node_error() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_crash_is_a_shrunk_node_error() {
     let shell = install_echo_node("import os\nnode.after(0.5, lambda: os._exit(3))");
     let ended = run(&shell, "hunt unique-ids --bin ./node.py --runs 5");

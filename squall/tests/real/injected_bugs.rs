@@ -138,6 +138,7 @@ const NODE_ERROR: &str = "A node failed; apart from that, no anomalies found. à²
 const TIMEOUT_FLAGS: &str = "--init-timeout 10 --rpc-timeout 2 --seed 1";
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn every_bug_is_diagnosed_correctly() {
     let bin = python_bin_flag("tests/nodes/switch.py");
     for_each_parallel(CASES, |case| check_case(case, &bin));

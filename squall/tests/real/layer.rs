@@ -20,6 +20,7 @@ fn shell_with_node() -> Shell {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_compiled_node_with_threads_runs_in_virtual_time_also_behind_a_script() {
     let shell = shell_with_node();
     for program in ["./ids", "./run.sh"] {

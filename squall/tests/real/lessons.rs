@@ -8,6 +8,7 @@ use crate::process::RunningCommand;
 use crate::shell::Shell;
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn program_gets_stars_and_a_relevant_hint() {
     let shell = Shell::new();
     shell.run("learn start 7 --lang python").assert_code(0);
@@ -212,6 +213,7 @@ fn an_invariant_finds_backups_that_store_nothing_and_its_run_replays() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn checking_only_the_rules_gives_the_nodes_each_stars_arguments() {
     let shell = Shell::new();
     shell.run("learn start 40 --lang python").assert_code(0);

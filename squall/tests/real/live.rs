@@ -332,6 +332,7 @@ fn missing_messages_are_counted_as_lost() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn new_member_gets_its_share_of_keys_under_load() {
     let mut live = LiveCluster::spawn("store --node-count 4 --founders 3");
     live.wait_for_line("n1 4, n2 4, n3 4");

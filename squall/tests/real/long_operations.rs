@@ -34,6 +34,7 @@ fn fill_keys(cluster: &Cluster, count: usize) -> BTreeSet<Vec<u8>> {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn scan_returns_every_key_while_groups_move() {
     let mut cluster = start_store(4, 3);
     let mut missing = fill_keys(&cluster, 2_000);
@@ -59,6 +60,7 @@ fn scan_returns_every_key_while_groups_move() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn blocked_clients_get_their_element_or_an_error_after_groups_move() {
     let mut cluster = start_store(4, 3);
     fill_keys(&cluster, 100);

@@ -21,6 +21,7 @@ const COLUMNS: usize = 80;
 const MINIMAL_PLAN_MARKER: &str = "  needs      …\n";
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn every_mistake_gets_actionable_advice() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/report/mistakes");
     let mut all: Vec<PathBuf> = fs::read_dir(dir).unwrap().map(|f| f.unwrap().path()).collect();

@@ -150,6 +150,7 @@ impl Drop for StopOnDrop<'_> {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn pipelining_clients_see_no_stale_reads() {
     const FLAGS: &str = "--founders 5";
     let mut cluster = Cluster::for_system("store", 6);

@@ -70,6 +70,7 @@ fn start_member(cluster: &mut Cluster, at: usize) {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn posts_behind_the_balancer_get_no_502_and_run_once() {
     let mut cluster = Cluster::for_system("queue", 3);
     (0..3).for_each(|at| start_member(&mut cluster, at));

@@ -72,6 +72,7 @@ fn a_test_that_measures_its_recursion_depth_is_hunted_without_tracing() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_node_keeps_its_nonlocal_counter_when_a_thread_is_preempted() {
     let shell = Shell::new();
     fs::copy(repo_path("squall/tests/real/races/unique_ids.py"), shell.path("node.py")).unwrap();

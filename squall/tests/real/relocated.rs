@@ -35,6 +35,7 @@ fn copied_plan_runs_the_adjacent_program_unless_overridden() {
 
 #[cfg(target_os = "linux")]
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_command_runs_in_a_copy_of_its_project_but_not_in_a_copy_of_the_store() {
     let shell = Shell::new();
     fs::create_dir(shell.path("first")).unwrap();

@@ -51,6 +51,7 @@ impl Exercise {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn python_keeps_no_state_in_a_class_a_module_a_file_or_the_environment() {
     Exercise::start("python", "node.py").assert_starts_are_fresh(
         "import json, os, sys\n\

@@ -109,6 +109,7 @@ fn the_files_of_a_newer_checkout_are_old_and_keep_their_order() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_replay_with_a_newer_certificate_names_the_flag() {
     let shell = Shell::new();
     fs::write(shell.path("test.sh"), "echo no certificate; false").unwrap();

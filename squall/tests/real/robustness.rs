@@ -138,6 +138,7 @@ pub(crate) fn exchange_bytes(address: SocketAddr, requests: &[u8], ends: bool) -
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn pipelined_requests_get_complete_responses() {
     let cluster = Cluster::new_started(3);
     let big = vec![b'x'; 1 << 20];

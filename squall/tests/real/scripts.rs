@@ -23,6 +23,7 @@ fn eval(cluster: &Cluster, at: usize, source: &str) -> RedisReply {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn runaway_scripts_are_stopped_and_write_nothing() {
     let cluster = Cluster::new_started(3);
     for runaway in [

@@ -149,6 +149,7 @@ fn typescript_runs_directly_or_suggests_compiling() {
 
 /// The Rust starters are compiled into an example of this package, so the test need not build them.
 #[test]
+#[ignore = "slow: several seconds"]
 fn every_rust_starter_passes_unmodified() {
     let program = Path::new(SQUALL).with_file_name("examples/starter");
     assert!(program.exists(), "build the starters first: cargo build --example starter");

@@ -113,6 +113,7 @@ fn a_hunt_without_drop_delays_the_messages_that_never_arrive() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_correct_lease_is_not_accused_and_one_that_outlasts_its_grant_is() {
     let flags = "--runs 300 --nemesis drop,delay,pause";
     let verdict = hunt_only_tiny_runs(&install_python(LEASED_REGISTER), flags).verdict();
@@ -123,6 +124,7 @@ fn a_correct_lease_is_not_accused_and_one_that_outlasts_its_grant_is() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_long_scheduled_run_shrinks_to_the_requests_of_its_violation() {
     let shell = install_python(REGISTER);
     let flags = "--runs 10 --rate 40 --time-limit 10 --nemesis partition";

@@ -12,6 +12,7 @@ use crate::shell::{CommandOutput, PATH, SQUALL, Shell};
 const PAGE: &str = include_str!("../../../docs/tutorial.md");
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn the_tutorial_works_as_written() {
     let shell = Shell::new();
     let (mut dir, mut command_count) = (shell.path(""), 0);

@@ -36,6 +36,7 @@ fn exponential_latency_settings(node: &str) -> Settings {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn reads_without_write_back_are_detected() {
     for node in ["abd", "abd-async"] {
         let right = exponential_latency_settings(node);

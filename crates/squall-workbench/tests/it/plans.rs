@@ -26,6 +26,7 @@ fn a_plan_is_a_function_of_settings_and_seed() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn run_depends_only_on_its_plan() {
     for node in NODES {
         let settings = with_faults(&["partition", "kill"], settings(node.name));

@@ -7,6 +7,7 @@ use crate::roles::helper_command;
 use crate::trace_format::HOSTILE_NODE;
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn memory_use_is_bounded_with_hostile_nodes() {
     let output = helper_command("glutton").output().unwrap();
     let text = String::from_utf8_lossy(&output.stdout);

@@ -136,6 +136,7 @@ fn a_synced_file_counts_as_data_although_it_is_named_like_a_debug_log() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn plans_of_generator_4_still_lose_every_message_of_an_interrupted_step() {
     let set = Set::new(&crate::languages::PYTHON);
     set.assert_loses_data(TEARS, "reply append");

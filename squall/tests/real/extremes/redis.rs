@@ -148,11 +148,13 @@ fn assert_survives(system: &'static str, members: usize, count: u64) {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn raft_kv_survives() {
     assert_survives("raft-kv", 1, sample_count(20));
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn the_store_survives() {
     assert_survives("store", 3, sample_count(2));
 }

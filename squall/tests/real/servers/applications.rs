@@ -116,6 +116,7 @@ fn operations_that_nothing_judges_or_that_never_succeed_are_not_exercised() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn servers_can_assert() {
     for (behavior, code, text) in [
         ("always", 1, "always few requests"),

@@ -52,6 +52,7 @@ http.run = {{ ask = "POST /{{number}}", 200 = {{}} }}
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn python_threads_keep_their_requests_across_sleeps_and_helpers() {
     assert_attributed(&Shell::new(), "python3 -S app.py threads");
 }
@@ -62,6 +63,7 @@ fn python_pools_serve_the_requests_that_a_dispatcher_has_read() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn python_tasks_serve_the_request_of_the_task_that_awaits_them() {
     assert_attributed(&Shell::new(), "python3 -S app.py tasks");
 }

@@ -64,6 +64,7 @@ fn a_token_that_expired_with_its_session_leads_to_a_new_login() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn rules_find_a_lost_update_and_a_duplicate() {
     let lost = forum("lost-update", &[]).run(TEST);
     lost.assert_code(1).assert_stdout_contains("The check failed: show.likes for post=");

@@ -74,6 +74,7 @@ fn an_adapter_that_fails_is_reported_with_its_output() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn an_http_service_holds_behind_proxies() {
     run_cluster_test(
         &example_shell(),

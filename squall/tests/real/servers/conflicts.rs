@@ -39,6 +39,7 @@ fn assert_found(shell: &Shell, flags: &str, parts: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_lost_update_is_provoked_and_shown_although_the_check_names_no_key() {
     let parts = ["no faults; 2 operations", "slow-calls", "conflict:", "read copy:"];
     assert_found(&counters("racy"), "--runs 3 --nemesis none", &parts);

@@ -30,6 +30,7 @@ fn add_command(shell: &Shell, name: &str, script: &str) {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn the_exit_of_a_driver_decides_the_verdict() {
     for (command, clock, code, text) in [
         ("test $PORT = 8000", "virtual", 0, "the drivers succeed"),
@@ -49,6 +50,7 @@ fn the_exit_of_a_driver_decides_the_verdict() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn junit_has_each_failed_test_of_a_driver_with_its_own_assertion() {
     const SUITE: &str = "import unittest
 class Suite(unittest.TestCase):

@@ -84,6 +84,7 @@ fn the_requests_are_also_repeated_one_at_a_time_in_real_time() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn without_the_setting_an_error_is_a_warning_that_quotes_the_pages_title() {
     let shell = forum("races-silently", "check = 'true'", "");
     let ended = test(&shell, "");
@@ -103,6 +104,7 @@ fn an_exception_in_a_thread_counts_although_every_request_succeeds() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn handled_exceptions_probes_mapped_statuses_and_a_slow_start_are_not_errors() {
     for (behavior, statuses) in [("correct", ""), ("races", "500 = 'unknown'"), ("starts-late", "")]
     {

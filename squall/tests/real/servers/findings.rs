@@ -66,6 +66,7 @@ fn a_huge_response_garbage_and_markup_give_a_bounded_report() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_power_loss_names_the_lost_bytes_and_can_be_inspected_and_dropped() {
     let shell = shell_with("ignores-full-disk", "rate = 10");
     hunt(&shell, "--runs 4 --nemesis power --variations none").assert_code(1);
@@ -119,6 +120,7 @@ env = { API_KEY = 'Zq7"third', DB = "pg://app:Zq7-second@db", QUEUE_KEY = "order
 "#;
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn the_secrets_of_a_service_are_in_no_report_and_no_saved_file() {
     let shell = Shell::new();
     fs::write(shell.path("server.py"), CARELESS_SERVER).unwrap();

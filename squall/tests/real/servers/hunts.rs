@@ -73,6 +73,7 @@ fn a_variation_can_be_switched_off_and_a_misspelled_one_is_refused() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_run_from_a_snapshot_equals_the_same_run_from_the_start() {
     let helper = "nodes.helper.run = \"exec python3 -S helper.py {dir}\"";
     let shell = shell_with("none", helper);

@@ -67,6 +67,7 @@ fn a_check_that_crashes_without_faults_too_is_an_error_in_the_test() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn an_accepted_finding_is_counted_and_hides_no_other() {
     let flags = "--runs 2 --nemesis none --no-shrink --keep-going";
     let shell = shell_with_check("echo known bug; false", "accept = ['known']");

@@ -71,6 +71,7 @@ fn build_go(shell: &Shell, flags: &[&str]) {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn python_threads_tasks_and_children_show_the_lines_of_their_tracebacks() {
     let shell = Shell::new();
     assert_lines(&run_app(&shell, "python3 -S app.py {db.ip}"), "app.py");

@@ -24,6 +24,7 @@ fn a_power_loss_keeps_the_synced_pages_the_inodes_and_the_times() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_connection_times_out_only_if_a_partition_outlasts_its_limit() {
     let log = probe("timeouts", 2, r#"do = "partition", nodes = "n1", at = "1s", for = "2.5s""#);
     assert!(log.contains("short keep-alive ETIMEDOUT"), "{log}");

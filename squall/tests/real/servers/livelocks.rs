@@ -100,6 +100,7 @@ fn in_real_time_a_cluster_that_never_becomes_ready_keeps_its_logs() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_message_loop_under_load_ends_the_run_and_replays() {
     let shell = cluster("loops-after-a-write", "storm_limit = 200");
     let report = unwrap_lines(&simulate(&shell).assert_code(76).stdout);

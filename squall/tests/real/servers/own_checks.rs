@@ -48,6 +48,7 @@ fn a_crashed_check_is_an_error_in_the_test_and_a_failed_assertion_is_not() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn an_unsettled_check_is_repeated_and_a_hung_one_is_stopped() {
     run(&shell_with_check("echo >> attempts; [ $(wc -l < attempts) -ge 3 ] || exit 2"))
         .assert_code(0);

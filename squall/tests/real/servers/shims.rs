@@ -20,6 +20,7 @@ fn replace_in(shell: &Shell, file: &str, old: &str, new: &str) {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_power_loss_discards_unsynced_appends_overwrites_and_names() {
     let cases = [
         ("append", 0),
@@ -37,6 +38,7 @@ fn a_power_loss_discards_unsynced_appends_overwrites_and_names() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_failure_replays_and_names_a_source_file_that_has_changed() {
     let shell = shell_with_set_servers(1, "rename plain", TWO_POWER_LOSSES);
     test_on_shims(&shell).assert_code(1);
@@ -47,6 +49,7 @@ fn a_failure_replays_and_names_a_source_file_that_has_changed() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_hunt_finds_a_reply_that_precedes_its_write() {
     let shell = shell_with_set_servers(1, "append reply-first", "");
     let hunt = "hunt --cluster test.toml --engine shims --nemesis kill-between-writes,kill,power";
@@ -54,6 +57,7 @@ fn a_hunt_finds_a_reply_that_precedes_its_write() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_peer_notices_a_kill_but_not_a_power_loss() {
     for_each_parallel(&[("kill", true), ("power", false)], |(fault, is_noticed)| {
         let faults =
@@ -105,6 +109,7 @@ fn a_cluster_file_gets_the_shims_where_the_layer_is_missing() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn an_error_with_the_path_of_the_data_keeps_the_hash() {
     let shell = shell_with_set_servers(1, "append plain", "rate = 5");
     let failure =
@@ -115,6 +120,7 @@ fn an_error_with_the_path_of_the_data_keeps_the_hash() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_thread_that_keeps_reading_a_closed_socket_ends_the_run() {
     let shell = shell_with_set_servers(1, "append plain", "rate = 5");
     let spin = "a, b = socket.socketpair()\n        b.close()\n        \

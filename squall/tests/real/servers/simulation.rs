@@ -33,6 +33,7 @@ fn an_unchanged_file_gets_its_verdict_and_replays_exactly() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_power_loss_keeps_exactly_what_was_synced() {
     let lossy = ["unsynced", "rename", "dsync-header"].map(|storage| (storage, 1));
     let safe = ["append", "rename-and-sync", "dsync", "syncfs"].map(|storage| (storage, 0));
@@ -68,6 +69,7 @@ fn a_torn_write_leaves_a_partial_record() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_node_is_killed_right_after_a_file_operation() {
     let faults = r#"faults = [{ do = "kill-between-writes", at = "1s", for = "1s" }]"#;
     let shell = shell_with_set_servers(1, "rename plain", faults);
@@ -78,6 +80,7 @@ fn a_node_is_killed_right_after_a_file_operation() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_crash_at_the_end_of_its_wait_counts_as_a_fault() {
     let faults = r#"faults = [{ do = "kill-between-writes", at = "1s", for = "1s" }]"#;
     let shell = shell_with_set_servers(1, "unsynced plain", faults);
@@ -129,6 +132,7 @@ env = { NAME = "{name}", DATA = "{dir}" }
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_hunt_kills_a_server_between_its_response_and_its_write() {
     let flags = "--clock virtual --nemesis kill-between-writes --seed 1 --no-shrink --runs";
     let shell = shell_with_set_servers(1, "unsynced reply-first", "");
@@ -163,6 +167,7 @@ fn a_skew_moves_only_the_wall_clock() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_hunt_chooses_virtual_time_and_its_finding_is_shrunk_and_replays() {
     let shell = shell_with_set_servers(1, "unsynced plain", "");
     let ended = hunt(&shell, "--runs 4 --time-limit 3 --rate 5 --nemesis pause,power");
