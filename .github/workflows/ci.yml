@@ -115,6 +115,10 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: cargo run --locked -- demo double-count
       - run: cargo test --workspace --locked --no-fail-fast
+      - name: Run the slower tests
+        run: |
+          git grep -h -A 1 'slow: several seconds' '*.rs' | sed -n 's/^fn \([a-z0-9_]*\).*/\1/p' |
+            xargs cargo test --workspace --locked --no-fail-fast --tests -- --ignored
 
   # The README's two commands, then lesson 1. The tests include those of real processes, except the
   # ones that are compiled only for Linux.
@@ -129,6 +133,10 @@ jobs:
       - uses: Swatinem/rust-cache@v2
       - run: cargo run --locked -- demo double-count
       - run: cargo test --workspace --locked --no-fail-fast
+      - name: Run the slower tests
+        run: |
+          git grep -h -A 1 'slow: several seconds' '*.rs' | sed -n 's/^fn \([a-z0-9_]*\).*/\1/p' |
+            xargs cargo test --workspace --locked --no-fail-fast --tests -- --ignored
       - name: Complete lesson 1 with the Python and the limits of a new Mac
         if: ${{ !cancelled() }}
         working-directory: ${{ runner.temp }}
