@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Installs each package of `cargo xtask dist` outside the checkout, with no Rust on PATH, and
-# completes lesson 1, traces a bug to its line and simulates servers with it. DIR holds the packages
-# of one platform. If they are for another processor, only their contents are checked.
+# completes lesson 1, traces a bug to its line and simulates servers with it. The wheel also checks a
+# project session. DIR holds the packages of one platform. If they are for another processor, only
+# their contents are checked.
 #
 #   .ci/packages.sh DIR
 set -euo pipefail
@@ -70,6 +71,7 @@ for kind in wheel npm archive; do
     mkdir "course-$kind" && cd "course-$kind"
     "$here/first-lesson.sh" squall
     "$here/first-bug.sh" squall
+    [[ $kind != wheel ]] || "$here/first-session.sh" squall
     cd 01-echo
     status=0
     squall hunt lin-kv --impl abd -- --no-write-back >report || status=$?
