@@ -14,8 +14,11 @@ import subprocess
 import sys
 import threading
 import time
-import uuid
 from concurrent.futures import ThreadPoolExecutor, as_completed
+
+# In Python 3.8, this import starts a subprocess, so the program would not run on the shim.
+if sys.version_info >= (3, 9):
+    import uuid
 
 MODE = [*sys.argv, ""][1]
 lock, output = threading.Lock(), queue.Queue()
@@ -54,7 +57,8 @@ def noise():
     assert isinstance(now, datetime.datetime)
     order = [it.result() for it in as_completed([pool.submit(str, it) for it in "xyz"])]
     values = (now, time.monotonic(), random.random(), random.Random().random(), {*"abcd"}, order)
-    return str((values, uuid.uuid4(), uuid.uuid1(), secrets.token_hex(4), os.getpid()))
+    uuids = (uuid.uuid4(), uuid.uuid1()) if sys.version_info >= (3, 9) else ()
+    return str((values, *uuids, secrets.token_hex(4), os.getpid()))
 
 
 def forward(peer, value):
