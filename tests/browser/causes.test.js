@@ -57,12 +57,13 @@ test('events can be searched, and filtered by node and type', { skip }, async (t
   assert.doesNotMatch(await page.textContent('#verdict'), /between the comparison and the write/);
   await page.screenshot({ path: join(shots, 'finding.png') });
   await page.selectOption('#filter [name=type]', 'state');
-  await page.selectOption('#filter [name=node]', 'n2');
+  await page.selectOption('#filter [name=node]', 'n0');
   const steps = await story(page).locator('b, span').allTextContents();
-  assert.deepEqual([...new Set(steps)], ['n2', 'timer: start_election']);
+  assert.deepEqual([...new Set(steps)], ['n0', 'timer: start_election']);
 
   await page.uncheck('#summarize input');
   await page.selectOption('#filter [name=type]', '');
+  await page.selectOption('#filter [name=node]', 'n2');
   await page.fill('#filter [name=text]', 'LEADS');
   const events = await page.locator('#events li span').allTextContents();
   assert.deepEqual(events, ['n2 leads in term 4.']);

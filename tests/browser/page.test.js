@@ -433,9 +433,12 @@ test('a message from a node to itself causes no error', { skip }, async (t) => {
 });
 
 test('the list of guarantees agrees with the banner at every moment', { skip }, async (t) => {
-  const lesson = await open(t, `${await serve(t, 'learn', '--web')}0`, {}, 'h1');
+  // The tour hides the demo.
+  const course = await serve(t, 'learn', '--web');
+  const lesson = await open(t, `${course}path-weekend`, {}, 'h1');
+  await lesson.goto(`${course}0`);
   await lesson.locator('details').evaluateAll((all) => all.map((it) => (it.open = true)));
-  await lesson.click('text=Watch it happen');
+  await lesson.click('a:text("Watch it happen"):visible >> nth=0');
   await lesson.waitForSelector('#promises li');
   for (const page of [lesson, await open(t, `${await kept(t)}#2.2`)]) {
     const signs = () =>
