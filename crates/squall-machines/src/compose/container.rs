@@ -4,6 +4,7 @@ use std::fs::File;
 use std::os::unix::process::CommandExt;
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use squall_world::LockedSpawn;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
@@ -28,6 +29,9 @@ pub(super) struct Container {
     pub(super) node: usize,
     pub(super) log: PathBuf,
     pub(super) exits: UnboundedSender<Exit>,
+    /// Lets only one container of the project be recreated at a time. Compose lists and then
+    /// inspects all of them, and fails if one has been removed in between.
+    pub(super) recreation_lock: Arc<Mutex<()>>,
 }
 
 impl Container {
@@ -56,7 +60,12 @@ impl Container {
 
     async fn replace(&self, mut command: Box<Command>) -> Result<(), String> {
         let name = self.name.clone();
-        let job = move || run_docker(["stop", &name]).and_then(|_| capture_output(&mut command));
+        let lock = Arc::clone(&self.recreation_lock);
+        let job = move || {
+            run_docker(["stop", &name])?;
+            let _guard = lock.lock().unwrap_or_else(PoisonError::into_inner);
+            capture_output(&mut command)
+        };
         run_blocking(job).await.map(drop)
     }
 

@@ -31,6 +31,7 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
+use std::sync::Arc;
 
 use squall_world::LockedSpawn;
 use tokio::sync::mpsc::UnboundedSender;
@@ -180,11 +181,13 @@ impl Project {
         let cleanup_process = cleanup_process.process_group(0).spawn_locked()?.into();
         let copies = file.mount_copies(dir.join("binds"));
         fs::write(dir.join("compose.json"), file.rewrite_for_test(&copies).to_string())?;
+        let recreation_lock = Arc::default();
         let container = |(node, log)| Container {
             name: file.container_name(node),
             node,
             log,
             exits: exits.clone(),
+            recreation_lock: Arc::clone(&recreation_lock),
         };
         let containers: Vec<_> = logs.into_iter().enumerate().map(container).collect();
         let changes = containers.iter().cloned().map(Container::spawn_controller).collect();
