@@ -46,7 +46,8 @@ fn check_code(project: Project<'_>, dir: &Path) -> Result<CheckFailure, Error> {
             "npm run --silent types",
             "npm run --silent build",
             "find build -name '*.test.js' | grep -q .",
-            "node --test 'build/**/*.test.js'",
+            // Node.js 20 does not expand patterns.
+            "node --test $(find build -name '*.test.js')",
         ],
     };
 
