@@ -4,8 +4,8 @@
 //! [checkpoint](super::checkpoints), and the messages before that checkpoint's mark stay. Without
 //! marks, the order is unknown and no message stays, which a lossy network could cause too.
 
-use std::cell::OnceCell;
 use std::path::Path;
+use std::sync::OnceLock;
 
 use super::checkpoints::{self, Checkpoints, Copies, Files};
 use super::protocol::TIMER_SERVICE;
@@ -30,7 +30,8 @@ pub(super) struct Step {
     /// The number of messages before each checkpoint. It is empty if their order is unknown.
     sent: Vec<usize>,
     /// The result of [`Copies::read_states`], which most steps do not need.
-    states: OnceCell<Vec<Files>>,
+    // A `OnceCell` would keep the public `StandaloneProcess` from being `RefUnwindSafe`.
+    states: OnceLock<Vec<Files>>,
 }
 
 impl StepWatcher {
@@ -99,7 +100,7 @@ impl Step {
         if sent.len() != copies.count() {
             sent.clear();
         }
-        Self { copies, sent, states: OnceCell::new() }
+        Self { copies, sent, states: OnceLock::new() }
     }
 
     /// Returns the checkpoint at which the first applicable kill strikes.
