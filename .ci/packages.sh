@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs each package of `cargo xtask dist` outside the checkout, with no Rust on PATH, and
-# completes lesson 1, traces a bug to its line and simulates servers with it. The wheel also checks a
-# project session. DIR holds the packages of one platform. If they are for another processor, only
+# completes lesson 1, traces a bug to its line and simulates servers with it. The wheel also checks
+# a project session. DIR holds the packages of one platform. If they are for another processor, only
 # their contents are checked.
 #
 #   .ci/packages.sh DIR
