@@ -17,7 +17,8 @@ import time
 from concurrent.futures import ThreadPoolExecutor, as_completed
 
 # In Python 3.8, this import starts a subprocess, so the program would not run on the shim.
-if sys.version_info >= (3, 9):
+USES_UUID = sys.version_info >= (3, 9)
+if USES_UUID:
     import uuid
 
 MODE = [*sys.argv, ""][1]
@@ -57,7 +58,7 @@ def noise():
     assert isinstance(now, datetime.datetime)
     order = [it.result() for it in as_completed([pool.submit(str, it) for it in "xyz"])]
     values = (now, time.monotonic(), random.random(), random.Random().random(), {*"abcd"}, order)
-    uuids = (uuid.uuid4(), uuid.uuid1()) if sys.version_info >= (3, 9) else ()
+    uuids = (uuid.uuid4(), uuid.uuid1()) if USES_UUID else ()
     return str((values, *uuids, secrets.token_hex(4), os.getpid()))
 
 
