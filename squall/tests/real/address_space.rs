@@ -14,6 +14,8 @@ fn under_a_limit_on_address_space_a_member_refuses_writes_instead_of_aborting() 
     let mut command = Command::new("sh");
     command.args(["-c", "ulimit -v 600000; exec \"$0\" $1", SQUALL, &cluster.command_line(0, "")]);
     command.current_dir(cluster.shell.path(""));
+    // Each of glibc's arenas reserves 64 MiB, and their number depends on the threads' timing.
+    command.env("MALLOC_ARENA_MAX", "2");
     cluster.start_logged(0, command);
     cluster.call(0, &[b"SET", b"ready", b"1"]);
     let value = vec![b'x'; 1 << 20];
