@@ -4,6 +4,7 @@
 //! values, once. The binary itself implements only `node`, `completions` and `man`, and chooses
 //! between snapshots and key exports for `backup` and `restore`.
 
+mod arenas;
 mod backup;
 mod cli;
 mod panic;
@@ -56,7 +57,10 @@ fn main() -> ExitCode {
         Some(CliCommand::Analyze(args)) => analyze::run(&args),
         Some(CliCommand::Merge(args)) => test::merge(&args),
         Some(CliCommand::Check(args)) => check::run(&args),
-        Some(CliCommand::Run(command)) => command.run(),
+        Some(CliCommand::Run(command)) => {
+            arenas::fit_address_space();
+            command.run()
+        }
         Some(CliCommand::Service { name }) => squall_hosted::serve_service(&name),
         Some(CliCommand::Member(args)) => squall_cluster::operations::member(&args),
         Some(CliCommand::Backup(args)) => backup::run_backup(&args),

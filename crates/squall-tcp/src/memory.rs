@@ -29,7 +29,7 @@ pub fn available_memory() -> Option<u64> {
 }
 
 /// Returns the part of the free address space that remains once the threads have started. Under a
-/// low limit, fewer threads get an arena.
+/// low limit, that holds only if `MALLOC_ARENA_MAX` is low too, as it is for `squall run`.
 fn usable_address_space(free: u64) -> u64 {
     free.saturating_sub(THREAD_ARENA_BYTES).max(free / 4)
 }

@@ -8,22 +8,24 @@ use crate::members::Cluster;
 use crate::shell::{CommandOutput, SQUALL, Shell};
 use crate::store::try_call;
 
+/// glibc reserves 64 MiB at a time, so one of these limits would leave less than 22 MiB.
 #[test]
 fn under_a_limit_on_address_space_a_member_refuses_writes_instead_of_aborting() {
-    let mut cluster = Cluster::new(1);
-    let mut command = Command::new("sh");
-    command.args(["-c", "ulimit -v 600000; exec \"$0\" $1", SQUALL, &cluster.command_line(0, "")]);
-    command.current_dir(cluster.shell.path(""));
-    // Each of glibc's arenas reserves 64 MiB, and their number depends on the threads' timing.
-    command.env("MALLOC_ARENA_MAX", "2");
-    cluster.start_logged(0, command);
-    cluster.call(0, &[b"SET", b"ready", b"1"]);
-    let value = vec![b'x'; 1 << 20];
-    let is_refused = |key: u16| {
-        let reply = try_call(&cluster, 0, &[b"SET", &key.to_be_bytes(), &value]);
-        matches!(reply, Ok(RedisReply::Error(text)) if text.starts_with("OOM"))
-    };
-    assert!((0..600).any(is_refused), "{}", cluster.read_log(0));
+    for limit_kib in [400_000, 422_000, 444_000] {
+        let mut cluster = Cluster::new(1);
+        let line = format!("ulimit -v {limit_kib}; exec \"$0\" $1");
+        let mut command = Command::new("sh");
+        command.args(["-c", &line, SQUALL, &cluster.command_line(0, "")]);
+        command.current_dir(cluster.shell.path("")).env_remove("MALLOC_ARENA_MAX");
+        cluster.start_logged(0, command);
+        cluster.call(0, &[b"SET", b"ready", b"1"]);
+        let value = vec![b'x'; 1 << 20];
+        let is_refused = |key: u16| {
+            let reply = try_call(&cluster, 0, &[b"SET", &key.to_be_bytes(), &value]);
+            matches!(reply, Ok(RedisReply::Error(text)) if text.starts_with("OOM"))
+        };
+        assert!((0..600).any(is_refused), "{limit_kib}: {}", cluster.read_log(0));
+    }
 }
 
 #[test]
