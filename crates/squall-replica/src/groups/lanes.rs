@@ -3,6 +3,9 @@
 //! Requests stay in order as long as they take the same route: this member's own replica, or one
 //! other member. When the route changes, new requests are held until the old route has answered
 //! all earlier ones.
+//!
+//! A deposed leader can answer a read while an earlier write is stuck in its log. No other copy of
+//! that write may then be acknowledged, because the read has not seen it.
 
 use alloc::collections::VecDeque;
 use alloc::vec::Vec;
@@ -32,6 +35,10 @@ struct ClientPipeline {
     in_flight: usize,
     is_pipelined: bool,
     has_write: bool,
+    /// Whether a write awaits the responses of several members.
+    has_duplicate: bool,
+    /// The highest ID of an answered read.
+    last_read: u64,
 }
 
 impl<M> ClientPipelines<M> {
@@ -53,6 +60,23 @@ impl<M> ClientPipelines<M> {
         if let Some(lane) = self.relayed.get_mut(&key) {
             lane.to = to;
         }
+    }
+
+    pub(super) fn record_duplicate(&mut self, key: PipelineKey) {
+        if let Some(lane) = self.relayed.get_mut(&key) {
+            lane.has_duplicate = true;
+        }
+    }
+
+    pub(super) fn record_answered_read(&mut self, key: PipelineKey, number: u64) {
+        if let Some(lane) = self.relayed.get_mut(&key) {
+            lane.last_read = lane.last_read.max(number);
+        }
+    }
+
+    /// Returns whether a read that follows the request `number` has been answered.
+    pub(super) fn is_overtaken(&self, key: PipelineKey, number: u64) -> bool {
+        self.relayed.get(&key).is_some_and(|lane| lane.last_read > number)
     }
 
     pub(super) fn end_request(&mut self, key: PipelineKey) {
@@ -116,7 +140,8 @@ impl<S: ShardedService> Groups<S> {
         if replica.is_some() && self.is_voter_in(group) {
             return relayed.is_some();
         }
-        relayed.is_some_and(|lane| lane.to != self.relay_targets(group, now).first().copied())
+        let target = || self.relay_targets(group, now).first().copied();
+        relayed.is_some_and(|lane| lane.has_duplicate || lane.to != target())
             || replica.is_some_and(|replica| replica.node().has_pending_request(client))
     }
 }

@@ -140,7 +140,7 @@ impl<S: ShardedService> Groups<S> {
         if self.relayed.is_empty() {
             return;
         }
-        let (now, mut over) = (ctx.now(), Vec::new());
+        let (now, mut over, mut renumbered) = (ctx.now(), Vec::new(), Vec::new());
         let mut relayed = core::mem::take(&mut self.relayed);
         // A pipeline's oldest request comes first, and takes the later ones with it.
         let mut moved = SortedSet::new();
@@ -154,20 +154,33 @@ impl<S: ShardedService> Groups<S> {
             } else if is_due && !self.lanes.forbids_retry(lane) {
                 ctx.reached("groups: a request is retried at another member");
                 self.send_to_next_target(ctx, it);
+                if self.options.is_once && it.is_write && it.attempts > 1 {
+                    self.lanes.record_duplicate(lane);
+                }
             } else if is_lost
                 || moved.contains(&lane)
                 || is_due && it.to != self.relay_targets(it.group, now).first().copied()
             {
                 let other =
                     self.relay_targets(it.group, now).into_iter().find(|to| Some(*to) != it.to);
-                if self.options.is_once && other.is_some() {
+                let is_overtaken = it.is_write && self.lanes.is_overtaken(lane, *number);
+                if self.options.is_once && other.is_some() && !is_overtaken {
                     moved.insert(lane);
+                    // The former target's responses could contradict those of the new one.
+                    self.last_request_id += 1;
+                    it.message.msg_id = Some(self.last_request_id);
+                    renumbered.push((*number, self.last_request_id));
                     self.send_to_target(ctx, it, other);
                 } else {
                     over.push(*number);
                 }
             }
         }
+        for (old, new) in renumbered {
+            let request = relayed.remove(&old).expect("the loop removes no request");
+            relayed.insert(new, request);
+        }
+
         for it in over.into_iter().filter_map(|number| relayed.remove(&number)) {
             self.lanes.end_request((it.from.actor, it.group));
             let text = "the replicas of this key did not respond";
@@ -185,9 +198,14 @@ impl<S: ShardedService> Groups<S> {
         ctx: &mut Ctx<'_, Self>,
         message: &EncodedMessage,
     ) {
-        let relayed = message.in_reply_to.and_then(|number| self.relayed.remove(&number));
-        let Some(it) = relayed else { return };
-        self.lanes.end_request((it.from.actor, it.group));
+        let Some(number) = message.in_reply_to else { return };
+        let Some(it) = self.relayed.remove(&number) else { return };
+        let lane = (it.from.actor, it.group);
+        if !it.is_write {
+            self.lanes.record_answered_read(lane, number);
+        }
+        self.lanes.end_request(lane);
+
         let answer = decode_response::<S::Message>(&message.name, message.form, &message.body);
         // A refusal is not definite if a duplicate may have been applied, whether from a retry or
         // from the network.

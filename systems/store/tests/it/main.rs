@@ -1,0 +1,3 @@
+//! Tests of `store` that need no sockets.
+
+mod relay;
