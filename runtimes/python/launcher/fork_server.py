@@ -48,6 +48,28 @@ class CompiledLoader(SourceFileLoader):
         return COMPILED[fullname]
 
 
+class PreloadEscapeError(BaseException):
+    """An import did something that the shim cannot simulate. No library handles this error."""
+
+
+def refuse_escape(reason: str) -> None:
+    raise PreloadEscapeError(reason)
+
+
+def preload(name: str) -> None:
+    """Imports a standard module. The shim would report an escape on streams that nobody reads."""
+    channel = sys.modules.get("squall_shim.channel")
+    if not channel:
+        importlib.import_module(name)
+        return
+
+    escape, vars(channel)["escape"] = channel.escape, refuse_escape
+    try:
+        importlib.import_module(name)
+    finally:
+        vars(channel)["escape"] = escape
+
+
 def is_standard(name: str) -> bool:
     """Returns whether a top-level module belongs to the standard library."""
     if hasattr(sys, "stdlib_module_names"):
@@ -86,8 +108,8 @@ def prepare(path: str) -> types.CodeType:
                 COMPILED[name] = code  # ends import cycles
                 COMPILED[name] = prepare(own)
             elif is_standard(name.split(".")[0]):
-                importlib.import_module(name)
-        except (ImportError, SyntaxError):
+                preload(name)
+        except (ImportError, SyntaxError, PreloadEscapeError):
             COMPILED.pop(name, None)  # the copy reports the error, if it gets that far
     return code
 
