@@ -235,14 +235,14 @@ impl<'f> Reader<'f> {
         let declared = declared.trim().parse::<u64>();
         let (declared, found) =
             (declared.map_err(|_| self.corruption_error("bad key count"))?, self.keys.len());
-        // Older versions may have written keys that they did not count.
         if found < declared {
             let text = format!("this backup is incomplete: it has {found} of its {declared} keys");
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
 
         let actual = format!("{:x}", self.digest.finalize_reset());
-        if checksum.is_some_and(|checksum| checksum != actual) {
+        // The versions without a checksum may have written keys that they did not count.
+        if checksum.is_some_and(|checksum| checksum != actual || found != declared) {
             let text = "this backup is damaged, or was edited: checksum mismatch";
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
