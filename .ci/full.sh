@@ -186,7 +186,7 @@ step_site() {
   case $1 in
     runtimes)
       node --test {archive,compatibility,python,recorder,sessions,storage,typescript}.test.js \
-        {differences,python-recorder}.test.js
+        {differences,limits,python-recorder}.test.js
       ;;
     install) SQUALL_XTASK=$xtask node --test install.test.js ;;
     help | manual | offline | page | preparation | starters) node --test "$1.test.js" ;;

@@ -1,7 +1,7 @@
 // Gives each process its own descriptors and working directory, and limits its time and memory.
 // This relies on internals of the pinned version of Pyodide.
 
-import { TURN_MS } from "../worker/limits.js";
+import { Deadline, TURN_MS } from "../worker/limits.js";
 import { ERRNO, MEGABYTE, Process, systemError } from "./process.js";
 import { createStackCheck } from "./stack.js";
 
@@ -124,11 +124,10 @@ export class Kernel {
       if (isStackFull()) process.kill(STACK_OVERFLOW);
 
       polls = (polls + 1) % POLLS_PER_CLOCK_READ;
-      if (polls > 0 && process.deadline > 0) return 0;
-      if (performance.now() < process.deadline) return 0;
+      if (process.deadline && (polls > 0 || !process.deadline.hasPassed())) return 0;
 
       process.end("timed out", TIMEOUT);
-      process.deadline = performance.now() + SIGNAL_INTERVAL_MS;
+      process.deadline = new Deadline(SIGNAL_INTERVAL_MS);
       return SIGXCPU;
     };
 

@@ -1,6 +1,6 @@
 // The state that an operating system would keep for one incarnation.
 
-import { OUTPUT_MAX, TURN_MS } from "../worker/limits.js";
+import { Deadline, OUTPUT_MAX, TURN_MS } from "../worker/limits.js";
 
 /** @import { FileSystem, Turn } from "../worker/runtime.d.ts" */
 
@@ -58,8 +58,8 @@ export class Process {
   status;
   /** The place at which it was killed. */
   traceback = "";
-  /** The time at which to interrupt Python. */
-  deadline = Infinity;
+  /** When to interrupt Python; `null` means at once. @type {Deadline | null} */
+  deadline = new Deadline(Infinity);
   /** Whether the current read is repeated if it finds no input. */
   canRetryRead = false;
   hasRead = false;
@@ -83,7 +83,7 @@ export class Process {
     else this.isInputClosed = true;
 
     this.#outputBytes = 0;
-    this.deadline = performance.now() + TURN_MS;
+    this.deadline = new Deadline(TURN_MS);
   }
 
   /** @returns {Turn} */
@@ -109,7 +109,7 @@ export class Process {
 
   /** Ends the process, and interrupts its code as soon as possible. @param {string} reason */
   kill(reason) {
-    if (this.status === undefined) this.deadline = 0;
+    if (this.status === undefined) this.deadline = null;
     this.end(1, reason);
   }
 

@@ -2,7 +2,7 @@
 // and the package `squall_host` separates the state of the interpreter.
 
 import { ENVIRONMENT } from "../worker/files.js";
-import { TURN_MS } from "../worker/limits.js";
+import { Deadline, TURN_MS } from "../worker/limits.js";
 import { loadInterpreter } from "./interpreter.js";
 import { Kernel } from "./kernel.js";
 import { mountSharedFiles } from "./mount.js";
@@ -91,7 +91,7 @@ class PythonProgram {
 
     this.#kernel.switchTo(this.#process);
     this.#process.end(1);
-    this.#process.deadline = performance.now() + TURN_MS;
+    this.#process.deadline = new Deadline(TURN_MS);
     this.#host.stop(this.#id);
     this.#kernel.closeDescriptors();
   }

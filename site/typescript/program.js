@@ -1,6 +1,6 @@
 // One incarnation of a program: its output, its limits and its end.
 
-import { OUTPUT_MAX, TURN_MS } from "../worker/limits.js";
+import { Deadline, OUTPUT_MAX, TURN_MS } from "../worker/limits.js";
 import { Termination } from "./errors.js";
 import { createFileServices } from "./files.js";
 import { MEMORY_BYTES_MAX } from "./machine.js";
@@ -20,7 +20,7 @@ export class NodeProgram {
   #spec;
   /** @type {Machine | undefined} */
   #machine;
-  #deadline = 0;
+  #deadline = new Deadline(TURN_MS);
   #stdout = "";
   #stderr = "";
 
@@ -37,7 +37,7 @@ export class NodeProgram {
     let status = "waiting";
     try {
       const machine = this.#machine ?? this.#start();
-      this.#deadline = Date.now() + TURN_MS;
+      this.#deadline = new Deadline(TURN_MS);
       machine.call("turn", input);
     } catch (error) {
       const end = error instanceof Termination ? error : new Termination(1, explainCrash(error));
@@ -65,7 +65,7 @@ export class NodeProgram {
     const machine = this.#launcher.acquire(this.#spec.program, this.#spec.env.SQUALL_RECORD);
     this.#machine = machine;
     machine.poll = () => {
-      if (Date.now() > this.#deadline) throw new Termination("timed out");
+      if (this.#deadline.hasPassed()) throw new Termination("timed out");
     };
     machine.services = {
       ...SERVICES,
@@ -77,7 +77,7 @@ export class NodeProgram {
       },
     };
 
-    this.#deadline = Date.now() + TURN_MS;
+    this.#deadline = new Deadline(TURN_MS);
     machine.call("start", JSON.stringify(this.#spec));
     return machine;
   }
