@@ -13,6 +13,9 @@ const INIT = { type: "init", node_id: "n0", node_ids: ["n0", "n1", "n2"] };
 
 copyModules("runtimes/python", "/tmp/loader");
 copyModules("runtimes/python/squall_recorder", "/tmp/loader/squall_recorder");
+// The hooks share some modules with the shim, and then replace its `__init__.py`.
+copyModules("runtimes/python/squall_shim", "/tmp/loader/squall_hooks");
+copyModules("runtimes/python/squall_hooks", "/tmp/loader/squall_hooks");
 copyModules("tests/debugger/python", "/tmp/packages");
 copyModules("nodes/python", "/tmp/project");
 
