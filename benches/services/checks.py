@@ -1,18 +1,17 @@
-"""Compares the speed of `learn check` and of hunts on nodes with an earlier commit.
+"""Measures the speed of `learn check` and of hunts on nodes.
 
-Usage: checks.py SQUALL COMMIT. Prints each figure for both binaries, in JSON.
+Usage: checks.py SQUALL RUNS. Each hunt makes that many runs. Prints the figures in JSON.
 
 Needs Linux, perf, Go, and Node.js 22.18 or newer.
 """
 
 import json
 import shutil
+import statistics
 import subprocess
 import sys
 import tempfile
 import time
-from collections.abc import Callable
-from functools import partial
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -21,21 +20,11 @@ from harness.lessons import SOURCES, mistakes, node_lessons, started
 
 CHECKED_LESSONS = (7, 14, 22)
 MISTAKE_LESSONS = (2, 5, 7, 10, 13, 14, 15, 19, 22, 23)
-HUNT_RUNS = 100
 HUNTED_PROGRAMS = {
     "python": ("raft", "node.py", "lin-kv"),
     "javascript": ("paxos", "node.js", "lin-kv"),
     "go": ("replicated-log", "main.go", "kafka"),
 }
-
-
-def build_commit(commit: str) -> str:
-    binary = ROOT / "target" / "baselines" / commit / "bin" / "squall"
-    if not binary.exists():
-        source = ["--git", ROOT.as_uri(), "--rev", commit, "squall"]
-        install = ["cargo", "install", "--quiet", "--locked", "--root", str(binary.parents[1])]
-        subprocess.run([*install, *source], check=True)
-    return str(binary)
 
 
 def run_timed(directory: Path, *command: str) -> tuple[str, float]:
@@ -70,7 +59,7 @@ def seconds_until_failure(lesson: Path, squall: str) -> float:
     return times[0]
 
 
-def hunt_runs_per_cpu_second(language: str, squall: str) -> float:
+def hunt_runs_per_cpu_second(language: str, runs: int, squall: str) -> float:
     name, source, workload = HUNTED_PROGRAMS[language]
     with tempfile.TemporaryDirectory() as parent:
         directory = Path(parent, "node")
@@ -79,26 +68,22 @@ def hunt_runs_per_cpu_second(language: str, squall: str) -> float:
         if language == "go":
             subprocess.run(["go", "build", "-o", "node"], cwd=directory, check=True)
             source = "node"
-        flags = ["--bin", f"./{source}", "--jobs", "1", "--runs", str(HUNT_RUNS)]
-        return HUNT_RUNS / run_timed(directory, squall, "hunt", workload, *flags)[1]
+        flags = ["--bin", f"./{source}", "--jobs", "1", "--runs", str(runs)]
+        return runs / run_timed(directory, squall, "hunt", workload, *flags)[1]
 
 
 def main() -> None:
-    binaries = {"squall": str(Path(sys.argv[1]).resolve()), "peer": build_commit(sys.argv[2])}
+    squall = str(Path(sys.argv[1]).resolve())
+    runs = int(sys.argv[2])
     lessons = node_lessons()
 
-    def compare(measure: Callable[[str], float]) -> dict[str, float]:
-        return {name: measure(binary) for name, binary in binaries.items()}
-
-    retries = [compare(partial(seconds_until_failure, lessons[it])) for it in MISTAKE_LESSONS]
-    retries.sort(key=lambda it: it["squall"] / it["peer"])
-    results = {"retry": retries[len(retries) // 2]}
+    retries = [seconds_until_failure(lessons[number], squall) for number in MISTAKE_LESSONS]
+    results = {"retry": statistics.median_high(retries)}
     for language in SOURCES:
         for number in CHECKED_LESSONS:
-            measure = partial(check_cpu_seconds, lessons[number], language)
-            results[f"{language}-{number}"] = compare(measure)
+            results[f"{language}-{number}"] = check_cpu_seconds(lessons[number], language, squall)
     for language in HUNTED_PROGRAMS:
-        results[f"{language}-hunt"] = compare(partial(hunt_runs_per_cpu_second, language))
+        results[f"{language}-hunt"] = hunt_runs_per_cpu_second(language, runs, squall)
     print(json.dumps(results))
 
 
