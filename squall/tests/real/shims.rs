@@ -229,12 +229,13 @@ fn a_hunt_gives_a_program_its_peers_and_names_the_files_that_it_ignores() {
 /// The launcher imports standard modules ahead of time, and Python 3.8's `uuid` starts a process.
 #[test]
 fn a_hunt_does_not_stall_on_a_standard_module_that_escapes() {
-    let shell = install_plain_echo("import colorsys");
+    let shell = install_plain_echo("if not b: import colorsys");
     fs::create_dir(shell.path("colorsys")).unwrap();
     let module = "import subprocess\nsubprocess.run(['true'])\n";
     fs::write(shell.path("colorsys/__init__.py"), module).unwrap();
 
-    let hunt = "hunt echo --bin ./node.py --runs 1 --node-count 1 --time-limit 1 --recovery 0";
+    // A stall costs each run 15 s.
+    let hunt = "hunt echo --bin ./node.py --runs 10 --jobs 1 --node-count 1 --time-limit 1";
     RunningCommand::start(&shell, hunt).finish(60).output.assert_code(0);
 }
 
