@@ -2,6 +2,7 @@
 // "firefox, site: lesson 7". It uses Puppeteer, since Playwright needs a patched Firefox.
 
 import assert from 'node:assert/strict';
+import { basename } from 'node:path';
 import { test } from 'node:test';
 import puppeteer from 'puppeteer-core';
 import { readLessonFile, serveCourse, serveSite } from './course.js';
@@ -211,9 +212,11 @@ async function completeExercise(page, solution) {
     await click(page, '#viewer .bar button');
   }
 
-  await click(page, '.editor');
+  // The debugger may have opened another file.
+  await click(page, `.tabs button::-p-text(${basename(solution)})`);
+  await click(page, '.editor:not([hidden])');
   await pressWithControl(page, 'a');
-  await page.$eval('.cm-content', paste, readLessonFile(solution));
+  await page.$eval('.editor:not([hidden]) .cm-content', paste, readLessonFile(solution));
   await pressWithControl(page, 'Enter');
   await page.waitForSelector('.completion, .failure');
   assert.ok(await page.$('.completion'), await textOf(page, '.results'));

@@ -82,11 +82,7 @@ class Page {
 
   async goto(url) {
     await this.#post('url', { url });
-    await this.evaluate(() => {
-      window.errors = [];
-      addEventListener('error', ({ message }) => window.errors.push(message));
-      addEventListener('unhandledrejection', ({ reason }) => window.errors.push(String(reason)));
-    });
+    await this.evaluate(collectErrors);
   }
 
   async reload() {
@@ -94,6 +90,7 @@ class Page {
     this.requests.push(...(await this.evaluate(listRequests)));
     this.errors.push(...(await this.evaluate(() => window.errors)));
     await this.#post('refresh');
+    await this.evaluate(collectErrors);
   }
 
   evaluate(action, ...args) {
@@ -130,6 +127,13 @@ class Page {
   #post(path, body = {}) {
     return send('POST', `${this.#session}/${path}`, body);
   }
+}
+
+/** Runs in the page. */
+function collectErrors() {
+  window.errors = [];
+  addEventListener('error', ({ message }) => window.errors.push(message));
+  addEventListener('unhandledrejection', ({ reason }) => window.errors.push(String(reason)));
 }
 
 /** Runs in the page. */
