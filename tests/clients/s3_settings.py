@@ -187,6 +187,16 @@ def test_invalid_rules(cluster, s3):
     assert_configured(s3)
 
 
+def test_a_rejected_body_does_not_fail_the_next_request(cluster, s3):
+    rules = {"CORSRules": [{**CORS[0], "AllowedOrigins": [ORIGIN] * 2000}]}
+    for _ in range(20):
+        try:
+            s3.put_bucket_cors(**B, CORSConfiguration=rules)
+        except s3.exceptions.ClientError as error:
+            assert error.response["ResponseMetadata"]["HTTPHeaders"]["connection"] == "close"
+        assert_configured(s3)
+
+
 def test_settings_vanish_with_their_bucket(cluster, s3):
     assert errors(s3, "brief") == ["NoSuchBucket"] * 3
     assert error_of(configure, s3=s3, bucket="brief") == "NoSuchBucket"

@@ -33,6 +33,7 @@ mod keep_alive;
 mod linger;
 mod retirement;
 mod server;
+mod unread_body;
 
 pub use access::{AccessControl, OriginFilter, PasswordValidator, Tls};
 pub use activity::{drain, statistics};

@@ -24,6 +24,7 @@ use crate::activity::{Unfinished, wait_for_drain};
 use crate::cross_site::require_allowed_origin;
 use crate::linger::LingeringStream;
 use crate::retirement::Retirement;
+use crate::unread_body::BodyProgress;
 use crate::{AccessControl, Error, Limits, Tls};
 
 /// Maximum number of connections; at the limit, new ones wait until one closes.
@@ -361,9 +362,11 @@ async fn serve_http(
     let router = TowerToHyperService::new(router);
     let service = service_fn(move |request: Request<hyper::body::Incoming>| {
         let exchange = is_for_clients.then(|| retirement.begin_exchange());
+        let (request, progress) = BodyProgress::track(request);
         let response = router.call(request);
         async move {
-            response.await.map(|response| match exchange {
+            let response = response.await.map(|response| progress.announce_close(response));
+            response.map(|response| match exchange {
                 Some(exchange) => exchange.finish(response),
                 None => response,
             })

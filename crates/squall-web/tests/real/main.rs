@@ -4,7 +4,7 @@
 #![allow(clippy::disallowed_methods, reason = "a test waits, but not for ever")]
 
 use std::fs;
-use std::io::{ErrorKind, Read, Write};
+use std::io::{BufRead, BufReader, ErrorKind, Read, Write};
 use std::net::{Ipv4Addr, SocketAddr, TcpListener, TcpStream};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -192,6 +192,27 @@ fn truncated_request_writes_nothing() {
     drop(stream);
     assert!(service.send_raw(b"\x16\x03\x01 not HTTP\r\n\r\n").starts_with("HTTP/1.1 400"));
     assert_eq!(service.request("GET /key/half", "", "").0, 404);
+}
+
+#[test]
+fn an_error_announces_a_close_only_if_the_body_is_unread() {
+    let service = Service::start();
+    for (what, rest, status, closes) in [
+        ("PUT /nothing", "Content-Length: 9\r\n\r\n123", 404, true),
+        ("PUT /nothing", "Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n", 404, true),
+        ("GET /nothing", "\r\n", 404, false),
+        ("PUT /key/x", "Content-Length: 1\r\n\r\n{", 400, false),
+        ("PUT /key/x", "Transfer-Encoding: chunked\r\n\r\n1\r\n{\r\n0\r\n\r\n", 400, false),
+    ] {
+        let mut stream = service.connect();
+        let request = format!("{what} HTTP/1.1\r\nHost: 127.0.0.1\r\n{rest}");
+        stream.write_all(request.as_bytes()).unwrap();
+
+        let lines = BufReader::new(&stream).lines().map(Result::unwrap);
+        let head: Vec<_> = lines.take_while(|line| !line.is_empty()).collect();
+        assert_eq!(parse_response(&head[0]).0, status, "{request}");
+        assert_eq!(head.iter().any(|line| line == "connection: close"), closes, "{request}");
+    }
 }
 
 /// Simulates connections that close while their requests are pending. Their client names are
