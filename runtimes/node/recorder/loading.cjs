@@ -48,6 +48,8 @@ class Loader {
   #interceptRequire() {
     const loader = this;
     const compile = Module.prototype._compile;
+    // Stack traces name an anonymous function after the property that holds it, which changes here.
+    if (!compile.name) Object.defineProperty(compile, "name", { value: "_compile" });
     /** @param {string} text @param {string} file @param {unknown} format */
     Module.prototype._compile = function (text, file, format) {
       const code = loader.#transform(file, text, String(format), file);
