@@ -43,7 +43,7 @@ python_image() {
 }
 
 node_image() {
-  local root=$dir/node:22-slim node npm files manifest lock
+  local root=$dir/node:26-slim node npm files manifest lock
   node=$(realpath "$(command -v node)")
   npm=$(realpath "$(command -v npm)")
   for manifest in "${starters[@]/%//typescript/package.json}"; do
@@ -69,7 +69,7 @@ node_image() {
   # Debian's Node loads some of its own modules from here.
   [[ $npm != /usr/share/nodejs/* ]] || files=("$node" /usr/share/nodejs)
   local cache='npm_config_offline=true npm_config_cache=/opt/npm'
-  import node:22-slim "$cache npm_config_registry=$(npm config get registry)" "${files[@]}"
+  import node:26-slim "$cache npm_config_registry=$(npm config get registry)" "${files[@]}"
 }
 
 go_images() {

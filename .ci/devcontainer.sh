@@ -22,7 +22,7 @@ build_stand_ins() {
     docker import - stand-in-debian >/dev/null
 
   mkdir "$dir/node" "$dir/rust"
-  micromamba create --yes --quiet --prefix "$dir/node/files" -c conda-forge nodejs=22
+  micromamba create --yes --quiet --prefix "$dir/node/files" -c conda-forge nodejs=26
   cat >"$dir/node/Dockerfile" <<'END'
 FROM stand-in-debian
 COPY files /opt/node

@@ -78,7 +78,7 @@ install_linters() {
 
 install_node() {
   debian_packages npm:npm
-  packages npm node jackd jayson ws ioredis redis typescript@5
+  packages npm node jackd jayson ws ioredis redis typescript
 }
 
 install_go() {

@@ -46,7 +46,7 @@ jobs:
           python-version: "3.12"
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 26
       - name: Install the pinned Rust
         run: |
           version=$(.ci/rust-version.sh)

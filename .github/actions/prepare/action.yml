@@ -7,6 +7,9 @@ runs:
     - uses: actions/setup-python@v6
       with:
         python-version: "3.11"
+    - uses: actions/setup-node@v5
+      with:
+        node-version: 26
     - uses: mamba-org/setup-micromamba@v2
     - name: Install the pinned Rust
       shell: bash

@@ -180,7 +180,7 @@ const PACKAGE_JSON: &str = r#"{
   "private": true,
   "type": "module",
   "scripts": { "build": "tsc && chmod +x node.js" },
-  "devDependencies": { "@types/node": "^22", "typescript": "^5.8" }
+  "devDependencies": { "@types/node": "^26", "typescript": "^7" }
 }
 "#;
 

@@ -90,7 +90,7 @@ function showLanguage(select) {
   adaptText(language);
 
   const texts = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT);
-  for (let text; (text = texts.nextNode()); ) {
+  for (let text; (text = texts.nextNode());) {
     // A command that names its alternatives in a comment stays as it is.
     const isAnnotated = /\bor typescript/.test(text.nextSibling?.textContent ?? "");
     const command = text.parentElement?.closest("code, .command")?.textContent;

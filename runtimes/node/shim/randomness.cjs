@@ -9,7 +9,7 @@ const { settings } = require("./scheduler.cjs");
 const CPU_COUNT = 4;
 const POOL_BYTES = 4096;
 
-/** @type {crypto.Cipher} */
+/** @type {crypto.Cipheriv} */
 let cipher;
 let pool = Buffer.alloc(0);
 

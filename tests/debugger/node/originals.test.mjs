@@ -1,13 +1,14 @@
 // Checks that the output of tsc is shown as its original. It needs the packages of tests/browser.
 
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import fs from "node:fs";
-import { createRequire } from "node:module";
 import { join } from "node:path";
 import { test } from "node:test";
+import { fileURLToPath } from "node:url";
 import { assertUnchanged, root } from "./running.mjs";
 
-const ts = createRequire(new URL("../../browser/", import.meta.url))("typescript");
+const tsc = fileURLToPath(new URL("../../browser/node_modules/.bin/tsc", import.meta.url));
 
 const ORIGINAL = `interface Entry {
   term: number;
@@ -27,13 +28,18 @@ append([], 7);
 
 /** Returns the files of a project. The output is written last, so it is the newest. */
 function compile(directory, options) {
-  const { outputText, sourceMapText = "" } = ts.transpileModule(ORIGINAL, {
-    fileName: "main.ts",
-    compilerOptions: { module: "commonjs", target: "es2022", ...options },
-  });
-  fs.mkdirSync(join(root, directory));
-  fs.writeFileSync(join(root, directory, "main.ts"), ORIGINAL);
-  return { [`${directory}/main.js`]: outputText, [`${directory}/main.js.map`]: sourceMapText };
+  const cwd = join(root, directory);
+  fs.mkdirSync(cwd);
+  fs.writeFileSync(join(cwd, "main.ts"), ORIGINAL);
+
+  const compilerOptions = { module: "commonjs", target: "es2022", noCheck: true, ...options };
+  fs.writeFileSync(join(cwd, "tsconfig.json"), JSON.stringify({ compilerOptions }));
+  execFileSync(tsc, { cwd });
+
+  const output = fs.readdirSync(cwd).filter((name) => name.startsWith("main.js")).sort();
+  return Object.fromEntries(
+    output.map((name) => [`${directory}/${name}`, fs.readFileSync(join(cwd, name), "utf8")]),
+  );
 }
 
 for (const [name, options] of Object.entries({

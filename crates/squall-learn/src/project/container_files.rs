@@ -44,7 +44,7 @@ static TOOLCHAINS: [Toolchain; 4] = [
         install: Some("pip install --no-cache-dir -r requirements.txt"),
     },
     Toolchain {
-        image: "node:22-slim",
+        image: "node:26-slim",
         manifest: "package.json",
         tool: "node",
         install: Some("npm install --no-audit --no-fund"),

@@ -59,7 +59,7 @@ export function findNearest(lines, at) {
  * @returns {Line[]} */
 function chooseIterations(lines, anchor) {
   const chosen = [];
-  for (let index = 0; index < lines.length; ) {
+  for (let index = 0; index < lines.length;) {
     const header = lines[index];
     const { loopEnd } = header;
     if (loopEnd === null) {

@@ -15,7 +15,7 @@ const STACK_LINES_MAX = 6;
 export async function loadStack(line, { lines }, host) {
   /** @type {Line[]} */
   const stack = [];
-  for (let next = line ?? undefined; next && stack.length < STACK_LINES_MAX; ) {
+  for (let next = line ?? undefined; next && stack.length < STACK_LINES_MAX;) {
     stack.push(next);
     const { caller } = next;
     next = lines.find(({ at }) => at === caller);

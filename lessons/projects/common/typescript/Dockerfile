@@ -1,4 +1,4 @@
-FROM node:22-slim
+FROM node:26-slim
 WORKDIR /app
 # Install the libraries first, so that Docker caches this step while you edit your code.
 COPY package*.json ./

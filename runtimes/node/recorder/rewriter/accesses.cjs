@@ -220,4 +220,4 @@ function plus(key, amount) {
   return key && typeof key === "object" ? { ...key, plus: (key.plus ?? 0) + amount } : null;
 }
 
-module.exports = { Accesses };
+module.exports.Accesses = Accesses;

@@ -51,4 +51,4 @@ class Edits {
   }
 }
 
-module.exports = { Edits };
+module.exports.Edits = Edits;

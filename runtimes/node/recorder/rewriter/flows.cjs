@@ -436,4 +436,4 @@ function isPathKey(key) {
   return typeof key !== "object" || Boolean(key?.path ?? key?.length);
 }
 
-module.exports = { Flows };
+module.exports.Flows = Flows;

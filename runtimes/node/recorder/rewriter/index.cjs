@@ -235,4 +235,6 @@ function listExports({ type, declaration, specifiers, source, exported }) {
   }));
 }
 
-module.exports = { FileRewriter, isRecorded, rewrite };
+module.exports.FileRewriter = FileRewriter;
+module.exports.isRecorded = isRecorded;
+module.exports.rewrite = rewrite;

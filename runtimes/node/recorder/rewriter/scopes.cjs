@@ -21,6 +21,8 @@ const BLOCKS = setOf(`BlockStatement SwitchStatement CatchClause ClassExpression
   StaticBlock`);
 
 class Scope {
+  /** The enclosing function or module. @type {Scope} */
+  owner = this;
   /** @type {Map<string, Variable>} */
   variables = new Map();
   /** The per-iteration variables that a loop holds, or that a function captures.
@@ -31,8 +33,7 @@ class Scope {
   constructor(node, parent) {
     this.node = node;
     this.parent = parent;
-    /** The enclosing function or module. @type {Scope} */
-    this.owner = !parent || isFunction(node) ? this : parent.owner;
+    if (parent && !isFunction(node)) this.owner = parent.owner;
     /** The innermost loop in that function. @type {Scope | undefined} */
     this.loop = isLoop(node) ? this : undefined;
     if (this.owner !== this) this.loop ??= parent?.loop;
@@ -206,4 +207,5 @@ function declareNames(node, scope, outer) {
   for (const { name } of node.params.flatMap(targets)) scope.declare(name, "parameter");
 }
 
-module.exports = { Scope, Scopes };
+module.exports.Scope = Scope;
+module.exports.Scopes = Scopes;

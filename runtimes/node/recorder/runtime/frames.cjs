@@ -404,14 +404,12 @@ function reserveStack(calls) {
   return calls > 0 ? reserveStack(calls - 1) + 1 : Math.max(...RESERVED_ARGUMENTS);
 }
 
-module.exports = {
-  Frame,
-  catchUp,
-  currentId,
-  describesMoves,
-  detached,
-  isObserving,
-  muted,
-  replaceReferences,
-  setStartingTokens,
-};
+module.exports.Frame = Frame;
+module.exports.catchUp = catchUp;
+module.exports.currentId = currentId;
+module.exports.describesMoves = describesMoves;
+module.exports.detached = detached;
+module.exports.isObserving = isObserving;
+module.exports.muted = muted;
+module.exports.replaceReferences = replaceReferences;
+module.exports.setStartingTokens = setStartingTokens;

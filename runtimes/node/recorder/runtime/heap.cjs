@@ -299,4 +299,10 @@ function hide(object) {
   if (isObject(object)) substitutes.set(object, { opaque: "module" });
 }
 
-module.exports = { Mirror, encode, hide, listeners, mirrors, privateFields, substitutes };
+module.exports.Mirror = Mirror;
+module.exports.encode = encode;
+module.exports.hide = hide;
+module.exports.listeners = listeners;
+module.exports.mirrors = mirrors;
+module.exports.privateFields = privateFields;
+module.exports.substitutes = substitutes;

@@ -1,4 +1,4 @@
-FROM node:22-slim AS server
+FROM node:26-slim AS server
 WORKDIR /app
 # Install the libraries first, so that Docker caches this step while you edit your code.
 COPY package*.json ./
