@@ -2,7 +2,7 @@
 # The steps for users of the Rust crates. Sourced by .ci/run.
 
 api_baseline=${releases[-1]}
-semver_checks_version=0.51.0
+semver_checks_version=0.52.0
 
 # Compares the public API of every crate with that of the latest release.
 step_api() {
@@ -16,7 +16,7 @@ step_api() {
     git archive "$api_baseline" | tar --extract --touch --directory "$scratch/api-sources"
     (cd "$scratch/api-sources" && write_api "$scratch/api-old")
     # Cargo would take the release's crates for up-to-date builds of ours.
-    rm -rf "$target"/api/build/debug/.fingerprint/{squall,xtask,benchmarks}*
+    rm -rf "$target"/api/build/debug/build/{squall,xtask,benchmarks}*
     mv "$scratch/api-old" "$old"
   fi
   write_api "$new"

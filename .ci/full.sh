@@ -172,7 +172,8 @@ step_site_style() {
   has_micromamba || return 0
   cd site
   PATH=$target/site-tools/toolchain/bin:$PATH cargo clippy --quiet --locked --release \
-    --target wasm32-unknown-emscripten --target-dir "$target/site" -- -D warnings
+    --ignore-rust-version --target wasm32-unknown-emscripten --target-dir "$target/site" \
+    -- -D warnings
 }
 
 # Tests the result of site-build. The toolchain's Node.js runs native TypeScript nodes directly.

@@ -27,7 +27,7 @@ step_macos() {
   install_macos_target || excuse "neither rustup nor conda-forge provides $macos_target" || return 0
   CC_aarch64_apple_darwin=$PWD/.ci/empty-cc AR_aarch64_apple_darwin=ar \
     cargo check --quiet --target-dir "$target/lint" --target "$macos_target" --workspace \
-    --all-targets --locked --keep-going 2>&1 | tee "$scratch/macos.log"
+    --all-targets --locked --ignore-rust-version --keep-going 2>&1 | tee "$scratch/macos.log"
   ! grep -q '^warning' "$scratch/macos.log"
 }
 

@@ -17,7 +17,8 @@ use_arm64_toolchain() {
 
 # arm64_cargo COMMAND ARG...
 arm64_cargo() {
-  cargo "$1" --quiet --locked --target "$arm64_target" --target-dir "$target/arm64/build" "${@:2}"
+  cargo "$1" --quiet --locked --ignore-rust-version --target "$arm64_target" \
+    --target-dir "$target/arm64/build" "${@:2}"
 }
 
 step_arm64_build() {

@@ -86,18 +86,6 @@ jobs:
       - uses: ./.github/actions/prepare
       - run: .ci/run test-build newest:${{ matrix.runtime }}
 
-  oldest-rust:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 30
-    env:
-      # The `rust-version` in Cargo.toml.
-      RUSTUP_TOOLCHAIN: "1.90"
-    steps:
-      - uses: actions/checkout@v5
-      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --no-self-update
-      - uses: Swatinem/rust-cache@v2
-      - run: cargo run --locked -- demo double-count
-
   # The README's two commands, which test the system-call layer on ARM64 hardware.
   linux-arm64:
     runs-on: ubuntu-24.04-arm

@@ -24,7 +24,15 @@ jobs:
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
+      - uses: actions/setup-node@v5
+        with:
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2
+      - name: Install the pinned Rust
+        run: |
+          version=$(.ci/rust-version.sh)
+          rustup toolchain install "$version" --no-self-update
+          rustup default "$version"
       - uses: Swatinem/rust-cache@v2
       - run: cargo xtask site --out target/public
       - name: Solve two lessons in the site

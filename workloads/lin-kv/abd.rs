@@ -250,7 +250,7 @@ impl Quorums {
         }
 
         let size = |flag: &str| {
-            let pair = args.chunks_exact(2).find(|pair| pair[0] == flag)?;
+            let pair = args.as_chunks::<2>().0.iter().find(|pair| pair[0] == flag)?;
             pair[1].parse().ok().filter(|size| *size > 0)
         };
         match (size("--read-quorum"), size("--write-quorum"), args.len()) {

@@ -72,7 +72,8 @@ pub(crate) fn build(options: &Options) -> Result<(), Error> {
     print_progress("compiling squall to WebAssembly");
     let build_dir = target_dir().join("site");
     let cargo = tool("cargo").env("RUSTC", "rustc").env("CARGO_TARGET_DIR", &build_dir);
-    cargo.args(["build", "--release", "--locked", "--target", TARGET]).run_checked()?;
+    let build = ["build", "--release", "--locked", "--ignore-rust-version", "--target", TARGET];
+    cargo.args(build).run_checked()?;
 
     print_progress("bundling the editor and the interpreters");
     let editor = bundle_editor(&path)?;

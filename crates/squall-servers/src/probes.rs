@@ -157,6 +157,7 @@ impl Connector {
     ///
     /// # Errors
     /// Fails with a finding if one is still refused after the start-up timeout.
+    #[allow(clippy::result_large_err, reason = "it returns once in a run")]
     pub(crate) async fn retry_final_writes(
         &self,
         writes: &[Request],

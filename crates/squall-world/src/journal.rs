@@ -418,8 +418,8 @@ mod tests {
         };
         let stages = [Stage::Invoke, Stage::Ok, Stage::Fail, Stage::Info];
         for (e, stage) in (0..).zip(stages) {
-            let op = op(stage, Some("[\"abort\"]").filter(|_| e > 1));
-            let (cause, node) = (Some(7).filter(|_| e > 0), Some(&node).filter(|_| e > 0));
+            let op = op(stage, (e > 1).then_some("[\"abort\"]"));
+            let (cause, node) = ((e > 0).then_some(7), (e > 0).then_some(&node));
             journal.write_operation(
                 (e, 5),
                 &OperationRecord { client: &client, cause, node, op: &op, index: 9 },
@@ -450,18 +450,18 @@ mod tests {
                 line_number: at,
                 time_ns: u64::MAX,
                 src: &ActorFragments::new(odd),
-                cause: Some(9).filter(|_| at == 0),
+                cause: (at == 0).then_some(9),
                 dest: &ActorFragments::new("n1"),
                 id: 3,
                 link: 4,
                 name: &NameFragment::new("echo"),
                 msg_id: Some(5),
-                in_reply_to: Some(6).filter(|_| at == 1),
-                due: Some(7).filter(|_| at == 0),
-                fate: Some("nowhere").filter(|_| at == 1),
-                copy: Some(2).filter(|_| at == 1),
+                in_reply_to: (at == 1).then_some(6),
+                due: (at == 0).then_some(7),
+                fate: (at == 1).then_some("nowhere"),
+                copy: (at == 1).then_some(2),
                 held_from: Some(8),
-                text: Some("echo, \"1\"".to_owned()).filter(|_| at == 1),
+                text: (at == 1).then_some("echo, \"1\"".to_owned()),
                 body: (form, body),
             });
         }

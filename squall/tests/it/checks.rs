@@ -131,7 +131,7 @@ fn key_can_be_a_separate_field() {
                 json!({ "type": kind, "process": client, "f": f, "key": key, "value": value });
             format!("{event}\n")
         };
-        event("invoke", Some(value).filter(|_| f != "read")) + &event("ok", Some(value))
+        event("invoke", (f != "read").then_some(value)) + &event("ok", Some(value))
     };
     let written = lines(0, "write", "x", 1) + &lines(0, "write", "y", 2);
     fs::write(shell.path("right.jsonl"), written.clone() + &lines(1, "read", "x", 1)).unwrap();

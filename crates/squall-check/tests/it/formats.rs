@@ -204,7 +204,7 @@ fn to_events(ops: &[Op], keys: KeyPosition) -> Vec<(Option<Value>, Event)> {
         let pair = Value::list([op.key.clone(), value.clone()]);
         let (field, value) = match keys {
             KeyPosition::Field => (Some(&op.key), value.clone()),
-            KeyPosition::RequestField => (Some(&op.key).filter(|_| is_asked), value.clone()),
+            KeyPosition::RequestField => (is_asked.then_some(&op.key), value.clone()),
             KeyPosition::Bare if op.is_read() && is_asked => (None, op.key.clone()),
             KeyPosition::RequestOnly | KeyPosition::Bare if !is_asked => (None, value.clone()),
             KeyPosition::Paired | KeyPosition::RequestOnly | KeyPosition::Bare => (None, pair),

@@ -164,7 +164,7 @@ static MEMBER_NAME: OnceLock<String> = OnceLock::new();
 
 /// Prints a log line with a timestamp and the member's name, since local members share a terminal.
 fn log(text: &str) {
-    let time = jiff::Zoned::now().strftime("%Y-%m-%d %H:%M:%S%.3f");
+    let time = jiff::ZonedDateTime::now().strftime("%Y-%m-%d %H:%M:%S%.3f");
     print_stderr(&format!("{time} {}: {text}", MEMBER_NAME.get().map_or("", String::as_str)));
 }
 

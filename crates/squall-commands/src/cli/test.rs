@@ -161,9 +161,8 @@ pub struct TestArgs {
     pub(crate) rate: String,
     /// How long clients send requests, in seconds.
     #[arg(long, default_value = "60", value_name = "S", help_heading = "Load")]
-    #[arg(default_value_if("cluster", IsPresent, FROM_FILE))]
     // Go's tests print their stacks when they time out, after 600 s.
-    #[arg(default_value_if("command", IsPresent, "660"))]
+    #[arg(default_value_ifs = [("cluster", IsPresent, FROM_FILE), ("command", IsPresent, "660")])]
     pub(crate) time_limit: String,
     /// Number of clients; 2n means two per node [default: depends on the workload; 1n for most, 2n
     /// for lin-kv].

@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use maud::{DOCTYPE, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 use serde_json::json;
 use squall_history::strip_colors;
 use squall_servers::SdkRecords;
@@ -143,7 +143,10 @@ impl SavedCommand {
                     meta charset="utf-8";
                     meta name="viewport" content="width=device-width, initial-scale=1";
                     title { (command) " · squall" }
-                    style { (PreEscaped(STYLE)) (PreEscaped(TEXT_STYLE)) }
+                    style {
+                        (Html::from_already_escaped_const(STYLE))
+                        (Html::from_already_escaped_const(TEXT_STYLE))
+                    }
                 }
                 body {
                     header { span.brand { "squall" } h1 { (command) } }

@@ -130,9 +130,7 @@ fn parse_query(args: &DebugArgs) -> (&'static str, Query) {
     } else if !args.print.is_empty() {
         (
             "print",
-            Query::Print(
-                args.print.chunks_exact(2).map(|it| (it[0].clone(), it[1].clone())).collect(),
-            ),
+            Query::Print(args.print.as_chunks::<2>().0.iter().cloned().map(Into::into).collect()),
         )
     } else if args.all {
         ("steps", Query::Steps)

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::location::{Directory, listing_url, percent_encode};
 use super::page::{format_size, render_page};
@@ -24,7 +24,7 @@ struct ListingEntry {
 }
 
 /// Renders the listing of a directory.
-pub(super) fn render_listing(dir: &Directory) -> io::Result<Markup> {
+pub(super) fn render_listing(dir: &Directory) -> io::Result<Html> {
     let mut entries = list_entries(dir)?;
     let more = entries.len().saturating_sub(ENTRIES_MAX);
     entries.truncate(ENTRIES_MAX);
@@ -60,7 +60,7 @@ pub(super) fn render_listing(dir: &Directory) -> io::Result<Markup> {
 }
 
 /// Renders breadcrumb links from the run directory down to `dir`.
-fn render_breadcrumbs(dir: &Directory) -> Markup {
+fn render_breadcrumbs(dir: &Directory) -> Html {
     html! {
         span.trail {
             a href="/files/" { "store" }
@@ -82,13 +82,13 @@ impl ListingEntry {
         ends.iter().any(|end| self.name.ends_with(end))
     }
 
-    fn render_heading(&self) -> Markup {
+    fn render_heading(&self) -> Html {
         let (link, name) = (percent_encode(&self.name), escape_for_display(&self.name));
         html! { h2 { a href=(link) { (name) } small { (format_size(self.size)) } } }
     }
 }
 
-fn render_thumbnail(entry: &ListingEntry) -> Markup {
+fn render_thumbnail(entry: &ListingEntry) -> Html {
     let link = percent_encode(&entry.name);
     html! {
         section {
@@ -99,7 +99,7 @@ fn render_thumbnail(entry: &ListingEntry) -> Markup {
     }
 }
 
-fn render_file(entry: &ListingEntry) -> Markup {
+fn render_file(entry: &ListingEntry) -> Html {
     html! {
         section {
             (entry.render_heading())

@@ -4,13 +4,13 @@ use std::io;
 
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
-use maud::{DOCTYPE, Markup, html};
+use maud::{DOCTYPE, Html, html};
 
 pub(crate) const STYLE: &str = include_str!("style.css");
 pub(super) const ICON: &str = include_str!("icon.svg");
 
 /// Renders a page with the given title and heading. Text is escaped as it is inserted into markup.
-pub(super) fn render_page(title: &str, heading: &Markup, content: &Markup) -> Markup {
+pub(super) fn render_page(title: &str, heading: &Html, content: &Html) -> Html {
     html! {
         (DOCTYPE)
         html lang="en" {
@@ -32,7 +32,7 @@ pub(super) fn render_page(title: &str, heading: &Markup, content: &Markup) -> Ma
     }
 }
 
-pub(super) fn html_response(page: Markup) -> Response {
+pub(super) fn html_response(page: Html) -> Response {
     page.into_response()
 }
 

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde::Deserialize;
 use squall_world::Plan;
 
@@ -27,7 +27,7 @@ struct RunSummary {
 }
 
 /// Renders the page of runs that follows the run named `after`, or else the newest runs.
-pub(super) fn render_run_list(store: &Path, after: Option<&str>) -> Markup {
+pub(super) fn render_run_list(store: &Path, after: Option<&str>) -> Html {
     let mut runs = list_runs(store);
     runs.reverse();
     let name_of = |run: &RunEntry| format!("{}/{}", run.workload, run.name);
@@ -55,7 +55,7 @@ pub(super) fn render_run_list(store: &Path, after: Option<&str>) -> Markup {
     render_page("Runs", &html! { "Runs" }, &content)
 }
 
-fn render_run_entry(run: &RunEntry) -> Markup {
+fn render_run_entry(run: &RunEntry) -> Html {
     let RunSummary { verdict: (symbol, label, class), description, reason } =
         RunSummary::from_run(run);
     let url = listing_url(&[run.workload.clone(), run.name.clone()]);

@@ -6,7 +6,7 @@ use std::os::fd::OwnedFd;
 use std::path::Path;
 use std::thread;
 
-use jiff::Zoned;
+use jiff::ZonedDateTime;
 use squall_world::with_spawn_lock;
 use zip::write::SimpleFileOptions;
 use zip::{DateTime, ZipWriter};
@@ -64,7 +64,7 @@ fn add_directory<W: Write + Seek>(
 /// Returns a file's archive options, with its modification time if the zip format can represent it
 /// (1980 or later).
 fn file_options(file: &fs::Metadata) -> SimpleFileOptions {
-    let written = file.modified().ok().and_then(|time| Zoned::try_from(time).ok());
+    let written = file.modified().ok().and_then(|time| ZonedDateTime::try_from(time).ok());
     let written = written.and_then(|time| {
         let part = |number: i8| u8::try_from(number).ok();
         let (month, day, hour) = (part(time.month())?, part(time.day())?, part(time.hour())?);

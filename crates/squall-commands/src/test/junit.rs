@@ -230,7 +230,7 @@ impl JunitReport {
         ];
         let mut out = BufWriter::new(out);
         out.write_all(b"<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n")?;
-        let mut xml = Writer::new_with_indent(&mut out, b' ', 2);
+        let mut xml = Writer::new_with_indent(&mut out, ' ', 2);
         xml.create_element("testsuites").with_attribute(("name", "squall")).write_inner_content(
             |xml| {
                 let suite =

@@ -323,7 +323,7 @@ pub fn random_seed() -> u64 {
 
 /// Returns the name for a run's directory: the local time, in Maelstrom's format.
 pub(crate) fn run_dir_name() -> String {
-    let zoned = jiff::Zoned::now();
+    let zoned = jiff::ZonedDateTime::now();
     let millis = zoned.millisecond();
     format!("{}.{millis:03}{}", zoned.strftime("%Y%m%dT%H%M%S"), zoned.strftime("%z"))
 }

@@ -241,8 +241,7 @@ impl<'a> Reader<'a> {
             step.note = Some(format!("arrives {delay_ms} ms late"));
         }
 
-        if self.captured.front().is_some_and(|turn| turn.event == line.e) {
-            let turn = self.captured.pop_front().expect("it is the first");
+        if let Some(turn) = self.captured.pop_front_if(|turn| turn.event == line.e) {
             step.process = turn.process;
             step.batches = turn.batches;
             // The trace has all messages but the assertions.

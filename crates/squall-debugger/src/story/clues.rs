@@ -132,7 +132,7 @@ impl Clues {
 
         let nested = parts.iter().flatten().filter_map(|part| heap.writes[*part].value.as_ref());
         let has_named_key = heap.objects[write.slot.object].kind != ObjectKind::List;
-        let key = Some(&write.slot.key).filter(|_| has_named_key);
+        let key = has_named_key.then_some(&write.slot.key);
         let words: SortedSet<String> =
             nested.chain(value).chain(key).filter_map(Datum::word).collect();
         let known =

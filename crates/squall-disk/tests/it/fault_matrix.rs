@@ -233,7 +233,7 @@ impl LogServer for NaiveLog {
         if std::mem::take(&mut self.must_sync) {
             self.wait = if sync_ticks == STALLED { TICKS } else { sync_ticks.min(TIMEOUT_TICKS) };
             let mark = self.device.begin_sync();
-            self.syncing = Some(mark).filter(|_| sync_ticks <= TIMEOUT_TICKS);
+            self.syncing = (sync_ticks <= TIMEOUT_TICKS).then_some(mark);
         }
         if self.wait > 0 {
             self.wait -= 1;

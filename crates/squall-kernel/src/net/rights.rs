@@ -99,7 +99,7 @@ impl Caller<'_> {
             let data = rest.get(HEADER_BYTES..length).ok_or(EINVAL)?;
             match [8, 12].map(|at| number(&rest[at..at + 4]) as u32) {
                 [SOL_SOCKET, SCM_RIGHTS] if is_unix => {
-                    for fd in data.chunks_exact(4) {
+                    for fd in data.as_chunks::<4>().0 {
                         files.push(self.lookup(number(fd))?);
                     }
                 }

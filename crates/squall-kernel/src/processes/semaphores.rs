@@ -100,10 +100,11 @@ impl Caller<'_> {
         let missing = if self.thread().attempt.is_retry { EIDRM } else { EINVAL };
         let now = self.kernel.clock.wall() / SECOND;
         let set = self.kernel.semaphore_set(id).map_err(|_| missing)?;
-        let mut indexes = operations.chunks_exact(OPERATION_BYTES).map(|it| number(&it[..2]));
+        let mut indexes =
+            operations.as_chunks::<OPERATION_BYTES>().0.iter().map(|it| number(&it[..2]));
         require(indexes.all(|index| index < set.semaphores.len() as u64), EFBIG)?;
         let mut changed = set.semaphores.clone();
-        for operation in operations.chunks_exact(OPERATION_BYTES) {
+        for operation in operations.as_chunks::<OPERATION_BYTES>().0 {
             let [index, change, flags] = [0, 2, 4].map(|at| number(&operation[at..at + 2]));
             let change = i32::from(change as i16);
             let semaphore = &mut changed[index as usize];

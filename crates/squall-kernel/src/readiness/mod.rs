@@ -69,7 +69,7 @@ impl Caller<'_> {
         require(count as u32 <= DESCRIPTORS_MAX, EINVAL)?;
         let mut entries = self.load_bytes(list, 8 * count as u32 as usize)?;
         let (mut ready, mut files) = (0, Vec::new());
-        for entry in entries.chunks_exact_mut(8) {
+        for entry in entries.as_chunks_mut::<8>().0 {
             let fd = number(&entry[..4]);
             let wanted = number(&entry[4..6]) as u32 | POLLERR | POLLHUP;
             let found = match self.lookup(fd) {

@@ -190,7 +190,7 @@ fn write_junit(file: &mut Vec<u8>, grades: &[Row<'_>]) -> io::Result<()> {
         ("skipped", &skipped),
     ];
 
-    let mut xml = Writer::new_with_indent(file, b' ', 2);
+    let mut xml = Writer::new_with_indent(file, ' ', 2);
     xml.create_element("testsuites").write_inner_content(|xml| {
         let suite = xml.create_element("testsuite").with_attributes(counts);
         suite

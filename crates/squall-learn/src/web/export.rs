@@ -81,7 +81,7 @@ fn write_recordings(
 fn write_pages(dir: &Path, site: Site<'_>) -> Result<(), Failure> {
     let progress = &Progress::default();
     let write_page =
-        |name: &str, html: maud::Markup| write_file(dir, &site.page_url(name), &html.0);
+        |name: &str, html: maud::Html| write_file(dir, &site.page_url(name), &html.into_string());
     write_page("", front_page::render_index(progress, site))?;
     for path in crate::path_names() {
         write_page(&path_page::path_page_name(path), path_page::render_path(path, progress, site))?;

@@ -1,6 +1,6 @@
 //! The element from which `ui/figures/` builds a live figure.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use serde_json::json;
 use squall_terminal::exit::Failure;
 
@@ -8,11 +8,11 @@ use super::Site;
 use crate::figures::{Figure, FigureRun};
 
 /// Renders a `figure` block, or the reason why it is invalid.
-pub(super) fn render(block: &str, site: Site<'_>) -> Markup {
+pub(super) fn render(block: &str, site: Site<'_>) -> Html {
     try_render(block, site).unwrap_or_else(|failure| html! { p.notice { (failure.text()) } })
 }
 
-fn try_render(block: &str, site: Site<'_>) -> Result<Markup, Failure> {
+fn try_render(block: &str, site: Site<'_>) -> Result<Html, Failure> {
     let figure = Figure::from_block(block)?;
     let solution = figure.solution_controls()?;
 
@@ -31,7 +31,9 @@ fn try_render(block: &str, site: Site<'_>) -> Result<Markup, Failure> {
         figure.live id={ "figure-" (figure.name) } {
             figcaption { strong { "Goal: " } (figure.goal) }
             p.in-terminal { "In a terminal: " code { (figure.command()) } }
-            script type="application/json" { (PreEscaped(data.replace('<', "\\u003c"))) }
+            script type="application/json" {
+                (Html::from_already_escaped(data.replace('<', "\\u003c")))
+            }
         }
     })
 }

@@ -1,6 +1,6 @@
 //! The front page: a cluster to break, the learner's next lesson, and the learning paths.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::page::{PageKind, render_document};
 use super::path_page::{format_length, path_page_name};
@@ -13,7 +13,7 @@ use crate::overview::{
 };
 use crate::progress::Progress;
 
-pub(super) fn render_index(progress: &Progress, site: Site<'_>) -> Markup {
+pub(super) fn render_index(progress: &Progress, site: Site<'_>) -> Html {
     let content = html! {
         section.hero {
             h1 { "Learn distributed systems " em { "by breaking them" } }
@@ -47,7 +47,7 @@ pub(super) fn render_index(progress: &Progress, site: Site<'_>) -> Markup {
 }
 
 /// Renders the main button. `ui/next-lesson.js` updates it from the browser's storage.
-fn render_next_step(progress: &Progress, site: Site<'_>) -> Markup {
+fn render_next_step(progress: &Progress, site: Site<'_>) -> Html {
     let listed = section_lessons(&sections(progress));
     let has_begun = selected_learning_path(progress).is_some()
         || listed.iter().any(|lesson| progress.is_done(lesson));
@@ -66,7 +66,7 @@ fn render_next_step(progress: &Progress, site: Site<'_>) -> Markup {
     }
 }
 
-fn render_requirements(site: Site<'_>) -> Markup {
+fn render_requirements(site: Site<'_>) -> Html {
     html! {
         @if site.runs_in_browser() {
             "Python and TypeScript run in your browser, without an account. "
@@ -78,7 +78,7 @@ fn render_requirements(site: Site<'_>) -> Markup {
 }
 
 /// Renders the card of a path, or of the whole course, with a mark for each lesson.
-fn render_card(path: Option<&LearningPath>, progress: &Progress, site: Site<'_>) -> Markup {
+fn render_card(path: Option<&LearningPath>, progress: &Progress, site: Site<'_>) -> Html {
     let name = path.map_or(WHOLE_COURSE, |path| path.name);
     let title = path.map_or(WHOLE_COURSE_TITLE, |path| path.title);
     let audience = path.map_or(WHOLE_COURSE_AUDIENCE, |path| path.audience);
@@ -101,7 +101,7 @@ fn render_card(path: Option<&LearningPath>, progress: &Progress, site: Site<'_>)
     }
 }
 
-fn render_method(site: Site<'_>) -> Markup {
+fn render_method(site: Site<'_>) -> Html {
     html! {
         ol.method {
             li {

@@ -1,12 +1,12 @@
 //! The links to and from the pages of debugging exercises.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::Site;
 use crate::course::{HiddenBug, Lesson};
 
 /// Renders the links below a code block with `squall learn start LESSON --debug`.
-pub(super) fn render_links(block: &str, site: Site<'_>) -> Option<Markup> {
+pub(super) fn render_links(block: &str, site: Site<'_>) -> Option<Html> {
     let name = block.trim().strip_prefix("squall learn start ")?.strip_suffix(" --debug")?;
     let bugs = HiddenBug::list(Lesson::find(name).ok()?);
 
@@ -21,7 +21,7 @@ pub(super) fn render_links(block: &str, site: Site<'_>) -> Option<Markup> {
 }
 
 /// Renders the links to the full lesson and to its next exercise, if `lesson` is an exercise.
-pub(super) fn render_neighbors(lesson: &Lesson, site: Site<'_>) -> Option<Markup> {
+pub(super) fn render_neighbors(lesson: &Lesson, site: Site<'_>) -> Option<Html> {
     let bug = HiddenBug::find(lesson.name)?;
     let next = bug.next();
 

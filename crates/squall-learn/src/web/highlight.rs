@@ -1,6 +1,6 @@
 //! Renders a block of code with syntax coloring.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use synoptic::{TokOpt, from_extension};
 
 const TAB_WIDTH: usize = 4;
@@ -17,7 +17,7 @@ const EXTENSIONS: &[(&str, &str)] = &[
     ("yaml", "yaml"),
 ];
 
-pub(super) fn render_block(language: &str, code: &str) -> Markup {
+pub(super) fn render_block(language: &str, code: &str) -> Html {
     let lines: Vec<String> = code.lines().map(str::to_owned).collect();
     let extension = EXTENSIONS.iter().find(|(name, _)| *name == language).map(|(_, it)| *it);
     let mut highlighter = extension.and_then(|it| from_extension(it, TAB_WIDTH));

@@ -1,6 +1,6 @@
 //! The way from the site to an installed squall: its page, and the marks on the links that need it.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::Site;
 use super::page::{PageKind, render_document};
@@ -21,12 +21,12 @@ fn url(site: Site<'_>) -> String {
     }
 }
 
-pub(super) fn render_link(site: Site<'_>) -> Markup {
+pub(super) fn render_link(site: Site<'_>) -> Html {
     html! { a href=(url(site)) { (TITLE) } }
 }
 
 /// Renders the link for the list of lessons, on the site that has the page.
-pub(super) fn render_entry(site: Site<'_>) -> Markup {
+pub(super) fn render_entry(site: Site<'_>) -> Html {
     html! {
         @if site.runs_in_browser() {
             li { a.entry href=(url(site)) { span {} span.name { (TITLE) } } }
@@ -40,7 +40,7 @@ pub(super) const fn is_needed(lesson: &Lesson, site: Site<'_>) -> bool {
 }
 
 /// Renders the mark for a link to `lesson`, if it needs an installation.
-pub(super) fn render_mark(lesson: &Lesson, site: Site<'_>) -> Markup {
+pub(super) fn render_mark(lesson: &Lesson, site: Site<'_>) -> Html {
     html! { @if is_needed(lesson, site) { " " small.needs-install { "needs installation" } } }
 }
 
@@ -57,7 +57,7 @@ pub(super) fn describe_need(sections: &[Section], site: Site<'_>) -> Option<Stri
 }
 
 /// Renders the notice at the top of a lesson that needs an installation.
-pub(super) fn render_notice(lesson: &Lesson, site: Site<'_>) -> Markup {
+pub(super) fn render_notice(lesson: &Lesson, site: Site<'_>) -> Html {
     html! {
         @if is_needed(lesson, site) {
             p.notice {
@@ -72,7 +72,7 @@ pub(super) fn render_notice(lesson: &Lesson, site: Site<'_>) -> Markup {
 
 /// Renders the page without its instructions. They depend on the packages, so
 /// `site/install/build.js` adds them.
-pub(super) fn render_page(progress: &Progress, site: Site<'_>) -> Markup {
+pub(super) fn render_page(progress: &Progress, site: Site<'_>) -> Html {
     let content = html! {
         p.meta { "Guide" }
         h1 { (TITLE) }
@@ -94,7 +94,7 @@ mod tests {
         let progress = Progress::default();
         let last_simulated = Lesson::find("55").unwrap();
         let lesson = page::render_lesson(last_simulated, &progress, site);
-        [lesson, front_page::render_index(&progress, site)].map(Markup::into_string)
+        [lesson, front_page::render_index(&progress, site)].map(Html::into_string)
     }
 
     #[test]

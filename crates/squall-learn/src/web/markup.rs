@@ -1,6 +1,6 @@
 //! Renders a lesson's Markdown as HTML, with terminal blocks, diagrams and prediction tables.
 
-use maud::{Markup, PreEscaped, html};
+use maud::{Html, html};
 use pulldown_cmark::{CodeBlockKind, CowStr, Event, HeadingLevel, Tag, TagEnd, html::push_html};
 
 use super::commands::ShellCommand;
@@ -60,7 +60,7 @@ struct SectionHeading {
 }
 
 impl SectionHeading {
-    fn render_link(&self) -> Markup {
+    fn render_link(&self) -> Html {
         html! { a href={ "#" (self.id) } { (self.title) } }
     }
 }
@@ -102,13 +102,15 @@ impl<'t> HtmlWriter<'t> {
             Event::End(TagEnd::CodeBlock) if self.code.is_some() => self.end_code_block(),
             Event::Code(code) => self.push_inline_code(code),
             Event::Start(Tag::Table(_)) => {
-                self.push(html! { (PreEscaped("<div class=\"table\">")) });
+                self.push(Html::from_already_escaped_const("<div class=\"table\">"));
                 self.events.push(event);
             }
             Event::End(TagEnd::Table) => {
                 self.events.push(event);
-                self.push(html! { (self.predictions.render_toggle().unwrap_or_default())
-                (PreEscaped("</div>")) });
+                self.push(html! {
+                    (self.predictions.render_toggle().unwrap_or_default())
+                    (Html::from_already_escaped_const("</div>"))
+                });
             }
             Event::End(TagEnd::TableCell) => {
                 if let Some(field) = self.predictions.render_choices() {
@@ -220,11 +222,11 @@ impl<'t> HtmlWriter<'t> {
         }
     }
 
-    fn push(&mut self, markup: Markup) {
+    fn push(&mut self, markup: Html) {
         self.events.push(Event::Html(markup.into_string().into()));
     }
 
-    fn render_code_block(&mut self, language: &str, code: &str) -> Markup {
+    fn render_code_block(&mut self, language: &str, code: &str) -> Html {
         if let Some(command) = ShellCommand::parse(language, code) {
             self.command_count += 1;
             return self.render_terminal(self.command_count - 1, &command);
@@ -240,7 +242,7 @@ impl<'t> HtmlWriter<'t> {
     }
 
     /// Renders a command, selectable with a single click, and its output.
-    fn render_terminal(&self, at: usize, command: &ShellCommand) -> Markup {
+    fn render_terminal(&self, at: usize, command: &ShellCommand) -> Html {
         html! {
             div.terminal id={ "command-" (at) } {
                 (render_command_line(&command.line))
@@ -263,7 +265,7 @@ impl<'t> HtmlWriter<'t> {
     }
 
     /// Renders the button that shows a command's run, live or as a recording.
-    fn render_button(&self, at: usize, command: &ShellCommand) -> Option<Markup> {
+    fn render_button(&self, at: usize, command: &ShellCommand) -> Option<Html> {
         const WATCH: &str = "Watch it happen";
         let link =
             |path: &str| html! { p.action { a.go href=(self.site.file_url(path)) { (WATCH) } } };
@@ -303,7 +305,7 @@ fn find_linked_lesson(link: &str) -> Option<&'static Lesson> {
 }
 
 /// Renders a command so that it wraps only between its flags.
-pub(super) fn render_command_line(line: &str) -> Markup {
+pub(super) fn render_command_line(line: &str) -> Html {
     html! { p.command { @for part in split_into_nowrap_parts(line) { span { (part) } " " } } }
 }
 

@@ -1,6 +1,6 @@
 //! The pages of the lessons and guides, and the frame that all pages share.
 
-use maud::{DOCTYPE, Markup, PreEscaped, html};
+use maud::{DOCTYPE, Html, html};
 
 use super::{Site, hidden_bugs, install, markup, workspace};
 use crate::course::Lesson;
@@ -26,7 +26,7 @@ pub(super) enum PageKind<'a> {
 }
 
 /// Renders a lesson's page.
-pub(super) fn render_lesson(lesson: &Lesson, progress: &Progress, site: Site<'_>) -> Markup {
+pub(super) fn render_lesson(lesson: &Lesson, progress: &Progress, site: Site<'_>) -> Html {
     let neighbors = |listed: &[&Lesson], path| render_neighbors(lesson, listed, path, site);
     // The links to the neighbors follow the chosen path, unless the lesson is not on it.
     let chosen = neighbors(&section_lessons(&sections(progress)), None);
@@ -37,7 +37,7 @@ pub(super) fn render_lesson(lesson: &Lesson, progress: &Progress, site: Site<'_>
         p.meta { (part_title(lesson)) }
         h1 { (lesson.metadata().title) }
         (install::render_notice(lesson, site))
-        (PreEscaped(markup::render_lesson(lesson, site)))
+        (Html::from_already_escaped(markup::render_lesson(lesson, site)))
         @if lesson.has_exercise() { (render_start_commands(lesson, progress, site)) }
         (usual.unwrap_or_default())
         @for path in PATHS.iter().filter(|_| selected_learning_path(progress).is_none()) {
@@ -54,7 +54,7 @@ fn render_neighbors(
     listed: &[&Lesson],
     path: Option<&str>,
     site: Site<'_>,
-) -> Option<Markup> {
+) -> Option<Html> {
     let at = listed.iter().position(|other| other.name == lesson.name)?;
     Some(html! {
         nav.on aria-label="Other lessons" data-path=[path] hidden[path.is_some()] {
@@ -75,17 +75,17 @@ fn render_neighbors(
     })
 }
 
-pub(super) fn render_guide(guide: &Guide, progress: &Progress, site: Site<'_>) -> Markup {
+pub(super) fn render_guide(guide: &Guide, progress: &Progress, site: Site<'_>) -> Html {
     let content = html! {
         p.meta { "Guide" }
         h1 { (guide.title()) }
-        (PreEscaped(markup::render_guide(guide, site)))
+        (Html::from_already_escaped(markup::render_guide(guide, site)))
     };
     render_document(guide.title(), &content, (progress, site), PageKind::Other)
 }
 
 /// Renders the commands for starting the lesson's exercise.
-fn render_start_commands(lesson: &Lesson, progress: &Progress, site: Site<'_>) -> Markup {
+fn render_start_commands(lesson: &Lesson, progress: &Progress, site: Site<'_>) -> Html {
     let name = lesson.label();
     let stars = progress.stars(lesson);
     let full = progress.full_stars(lesson);
@@ -137,10 +137,10 @@ fn part_title(lesson: &Lesson) -> &'static str {
 
 pub(super) fn render_document(
     title: &str,
-    content: &Markup,
+    content: &Html,
     (progress, site): (&Progress, Site<'_>),
     kind: PageKind<'_>,
-) -> Markup {
+) -> Html {
     let is_home = matches!(kind, PageKind::Home);
     let here = if let PageKind::Lesson(lesson) = kind { Some(lesson) } else { None };
     let workspace = here.filter(|lesson| site.has_workspace(lesson));
@@ -214,7 +214,7 @@ pub(super) fn render_document(
 }
 
 /// Renders the menu of languages, which `learn.js` reveals.
-fn render_language_menu(here: Option<&Lesson>, site: Site<'_>) -> Markup {
+fn render_language_menu(here: Option<&Lesson>, site: Site<'_>) -> Html {
     let names =
         [("python", "Python"), ("typescript", "TypeScript"), ("go", "Go"), ("rust", "Rust")];
     let available =
@@ -234,7 +234,7 @@ fn render_sidebar(
     progress: &Progress,
     here: Option<&Lesson>,
     site: Site<'_>,
-) -> Markup {
+) -> Html {
     let sections = path.map_or_else(all_sections, LearningPath::sections);
     let listed = section_lessons(&sections);
     let done = listed.iter().filter(|lesson| progress.is_done(lesson)).count();
@@ -272,7 +272,7 @@ pub(super) fn render_lesson_entry(
     progress: &Progress,
     here: Option<&Lesson>,
     site: Site<'_>,
-) -> Markup {
+) -> Html {
     let (title, minutes) = (listed_title(lesson), lesson.metadata().minutes);
     let (is_done, stars) = (progress.is_done(lesson), progress.stars(lesson));
     let is_here = here.is_some_and(|it| it.name == lesson.name);

@@ -1,6 +1,6 @@
 //! The page of each learning path, and of the whole course.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 
 use super::markup::render_command_line;
 use super::page::{PageKind, render_document, render_lesson_entry};
@@ -24,7 +24,7 @@ pub(super) fn format_length(sections: &[Section]) -> String {
 }
 
 /// Renders the page of the path with this name, which is a value of `--path`.
-pub(super) fn render_path(name: &str, progress: &Progress, site: Site<'_>) -> Markup {
+pub(super) fn render_path(name: &str, progress: &Progress, site: Site<'_>) -> Html {
     let path = PATHS.iter().find(|path| path.name == name);
     let sections = path.map_or_else(all_sections, LearningPath::sections);
     let title = path.map_or(WHOLE_COURSE_TITLE, |path| path.title);

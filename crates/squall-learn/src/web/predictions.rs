@@ -1,6 +1,6 @@
 //! Prediction tables: empty cells become choices, which are marked against the lesson's answers.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use pulldown_cmark::{Event, Tag, TagEnd};
 
 use crate::terminal::markdown_parser;
@@ -70,7 +70,7 @@ impl Predictions {
     }
 
     /// Renders the choices for the current cell, if it is an empty cell of a prediction.
-    pub(super) fn render_choices(&self) -> Option<Markup> {
+    pub(super) fn render_choices(&self) -> Option<Html> {
         let [table, row, cell] = self.position;
         let answer = self.answers()?.get(row - 1)?.get(cell - 1)?.to_lowercase();
         let is_correct = |choice: &&String| answer.contains(&choice.to_lowercase());
@@ -96,7 +96,7 @@ impl Predictions {
     }
 
     /// Renders the switch that shows the marks, if the current table is a prediction.
-    pub(super) fn render_toggle(&self) -> Option<Markup> {
+    pub(super) fn render_toggle(&self) -> Option<Html> {
         self.answers()
             .map(|_| html! { label.marks { input type="checkbox"; " Mark my predictions" } })
     }

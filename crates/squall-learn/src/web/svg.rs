@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use squall_history::wrap_text;
 
 use crate::diagram::{Diagram, Step};
@@ -71,7 +71,7 @@ impl Layout {
 
 /// Renders the diagram, with a text description of its steps for screen readers. One that is too
 /// wide for a phone gets a second drawing, since scaling it down would make its text illegible.
-pub(super) fn render(diagram: &Diagram) -> Markup {
+pub(super) fn render(diagram: &Diagram) -> Html {
     let wide = Layout::wide(diagram);
     html! {
         figure.diagram {
@@ -85,7 +85,7 @@ pub(super) fn render(diagram: &Diagram) -> Markup {
     }
 }
 
-fn render_drawing(diagram: &Diagram, layout: &Layout, class: Option<&str>) -> Markup {
+fn render_drawing(diagram: &Diagram, layout: &Layout, class: Option<&str>) -> Html {
     let column = match class {
         Some("narrow") => layout.width / diagram.participants.len().max(1) - 4,
         _ => layout.width,
@@ -112,7 +112,7 @@ fn render_drawing(diagram: &Diagram, layout: &Layout, class: Option<&str>) -> Ma
 }
 
 /// Renders centered lines of text. `y` is the middle of the first.
-fn render_lines(class: &str, lines: &[String], x: usize, y: usize) -> Markup {
+fn render_lines(class: &str, lines: &[String], x: usize, y: usize) -> Html {
     html! { @for (at, line) in lines.iter().enumerate() {
         text class=(class) x=(x) y=(y + at * LINE_HEIGHT) { (line) }
     } }
@@ -158,7 +158,7 @@ fn note_overhang(diagram: &Diagram, at: usize) -> usize {
 }
 
 /// Renders the steps from `y` downward. Also returns the height of the whole drawing.
-fn render_steps(diagram: &Diagram, layout: &Layout, mut y: usize) -> (Markup, usize) {
+fn render_steps(diagram: &Diagram, layout: &Layout, mut y: usize) -> (Html, usize) {
     let (places, mut parts) = (&layout.places, Vec::new());
     for step in &diagram.steps {
         match step {
@@ -191,7 +191,7 @@ fn render_steps(diagram: &Diagram, layout: &Layout, mut y: usize) -> (Markup, us
 }
 
 /// Renders a message's arrow at height `line`. A lost one ends in a cross short of its target.
-fn render_arrow((from, to): (usize, usize), line: usize, is_lost: bool) -> Markup {
+fn render_arrow((from, to): (usize, usize), line: usize, is_lost: bool) -> Html {
     let (end, head) = match (from < to, is_lost) {
         (true, false) => (to - 3, format!("M{} {}l-9 -5v10z", to - 1, line)),
         (false, false) => (to + 3, format!("M{} {}l9 -5v10z", to + 1, line)),

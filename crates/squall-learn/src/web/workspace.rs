@@ -1,6 +1,6 @@
 //! The elements from which `ui/workspace.js` builds a lesson's editor, quiz and Run buttons.
 
-use maud::{Markup, html};
+use maud::{Html, html};
 use serde_json::{Value, json};
 
 use super::Site;
@@ -34,7 +34,7 @@ fn describe_question(question: &Question) -> Value {
 }
 
 /// Renders a placeholder for the Run button of each command in a code block.
-pub(super) fn render_run_buttons(language: &str, block: &str) -> Markup {
+pub(super) fn render_run_buttons(language: &str, block: &str) -> Html {
     html! {
         @for command in LessonCommand::find_in_block(language, block) {
             div.run hidden data-line=(command.line) data-command=(command.name())

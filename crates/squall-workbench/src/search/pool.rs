@@ -88,6 +88,7 @@ impl<'s> WorkerPool<'s> {
         let results = || {
             let (state, pool, job) = (init(), &self, &job);
             std::iter::from_fn(move || {
+                #[allow(deprecated, reason = "the site's compiler lacks `try_update`")]
                 let number =
                     pool.next.fetch_update(Relaxed, Relaxed, |it| it.checked_add(1)).ok()?;
                 let next = Some(Job { number, pool }).filter(|it| !it.is_cancelled())?;

@@ -87,7 +87,7 @@ fn divergence_is_reported_with_its_event() {
                 args: Vec::new(),
             };
             // The first and third Worlds get a correct node; the second and fourth do not.
-            let drop_at = Some(20).filter(|_| at == 2 && made.get() % 2 == 1);
+            let drop_at = (at == 2 && made.get() % 2 == 1).then_some(20);
             let inner = (node.host)(seat).unwrap();
             build.world.assign_host(
                 ActorId(at),

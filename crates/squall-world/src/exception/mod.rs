@@ -47,7 +47,7 @@ impl Exception {
     /// Returns the finding for a failed assertion in `node`, or `None` for any other exception.
     #[must_use]
     pub fn to_failed_assertion(&self, node: &str) -> Option<Finding> {
-        let text = Some(&self.text).filter(|_| self.is_assertion())?;
+        let text = self.is_assertion().then_some(&self.text)?;
         // The message may contain values that differ between runs, but the place does not.
         let place = text.rfind(" (").filter(|_| text.ends_with(')'));
         Some(Finding {

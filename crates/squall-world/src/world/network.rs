@@ -724,7 +724,7 @@ impl World {
             name: self.network.symbols.trace_fragment(departure.name),
             msg_id: message.msg_id,
             in_reply_to: message.in_reply_to,
-            due: Some(due).filter(|_| fate.is_none()),
+            due: fate.is_none().then_some(due),
             fate,
             why: disturbed.map(|(_, why)| why),
             copy: Some(copy).filter(|&copy| copy > 0),

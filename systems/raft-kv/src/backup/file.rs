@@ -10,6 +10,7 @@
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
 
+use data_encoding::HEXLOWER;
 use sha1::{Digest, Sha1};
 use squall_wire::resp::{ParseState, read_request};
 
@@ -96,7 +97,8 @@ impl<'o> Writer<'o> {
 
     /// Writes the end marker, and flushes the output.
     pub(super) fn finish(mut self, keys: u64) -> io::Result<()> {
-        let end = format!("{END_PREFIX} {keys}{CHECKSUM_LABEL}{:x}", self.digest.finalize());
+        let checksum = HEXLOWER.encode(&self.digest.finalize());
+        let end = format!("{END_PREFIX} {keys}{CHECKSUM_LABEL}{checksum}");
         write_request(&mut self.out, &[b"ECHO", end.as_bytes()])?;
         self.out.flush()
     }
@@ -240,7 +242,7 @@ impl<'f> Reader<'f> {
             return Err(io::Error::new(io::ErrorKind::InvalidData, text));
         }
 
-        let actual = format!("{:x}", self.digest.finalize_reset());
+        let actual = HEXLOWER.encode(&self.digest.finalize_reset());
         // The versions without a checksum may have written keys that they did not count.
         if checksum.is_some_and(|checksum| checksum != actual || found != declared) {
             let text = "this backup is damaged, or was edited: checksum mismatch";

@@ -3,6 +3,7 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use data_encoding::HEXLOWER;
 use sha1::{Digest, Sha1};
 use squall_collections::SortedMap;
 
@@ -22,7 +23,7 @@ fn lock_cache() -> MutexGuard<'static, Cache> {
 }
 
 pub(super) fn sha1_hex(bytes: &[u8]) -> String {
-    format!("{:x}", Sha1::digest(bytes))
+    HEXLOWER.encode(&Sha1::digest(bytes))
 }
 
 /// Caches a script, and returns the hash by which clients invoke it.

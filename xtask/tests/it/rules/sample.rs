@@ -10,7 +10,7 @@ default-members = ["squall"]
 
 [workspace.package]
 edition = "2024"
-rust-version = "1.90"
+rust-version = "1.100"
 license = "MIT OR Apache-2.0"
 
 [workspace.dependencies]

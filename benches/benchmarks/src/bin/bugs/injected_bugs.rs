@@ -90,7 +90,7 @@ fn standard_settings(node: &'static BuiltInNode, rule: &Rule) -> Settings {
         ..Settings::for_built_in(node)
     };
     let words: Vec<&str> = rule.flags.split_whitespace().collect();
-    for pair in words.chunks_exact(2) {
+    for pair in words.as_chunks::<2>().0 {
         let number = || pair[1].parse::<u64>().unwrap_or_else(|_| panic!("{pair:?}"));
         match pair[0] {
             "--nemesis" => settings.faults = faults::parse_list(pair[1]).unwrap_or_default(),

@@ -320,7 +320,7 @@ fn completion_only_operations(history: &History) -> Operations<'_> {
         invocation: event,
         completion: Some(event),
         start: place,
-        end: Some(place).filter(|_| event.kind != Kind::Info),
+        end: (event.kind != Kind::Info).then_some(place),
     };
     Operations { list: clients.map(operation).collect(), ..Operations::default() }
 }

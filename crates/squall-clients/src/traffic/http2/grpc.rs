@@ -55,9 +55,7 @@ pub(super) fn describe_fields(mut message: &[u8], depth: usize) -> Option<String
         let number = Some(tag >> 3).filter(|it| *it > 0)?;
         let value = match tag & 7 {
             // A nested message may really be a secret string, whose bytes the numbers would show.
-            VARINT => {
-                Some(take_varint(&mut message)?.cast_signed().to_string()).filter(|_| depth == 0)
-            }
+            VARINT => (depth == 0).then_some(take_varint(&mut message)?.cast_signed().to_string()),
             LENGTH_DELIMITED => {
                 let length = usize::try_from(take_varint(&mut message)?).ok()?;
                 describe_bytes(message.split_off(..length)?, depth)

@@ -128,7 +128,7 @@ fn format_date(days: i32) -> Option<String> {
 
 /// Formats a time of day, or a number of hours.
 fn format_time(us: i64) -> Option<String> {
-    let seconds = Some(us / US_PER_SECOND).filter(|_| us >= 0)?;
+    let seconds = (us >= 0).then_some(us / US_PER_SECOND)?;
     let fraction = format!(".{:06}", us % US_PER_SECOND);
     let fraction = fraction.trim_end_matches('0').trim_end_matches('.');
     Some(format!("{:02}:{:02}:{:02}{fraction}", seconds / 3_600, seconds / 60 % 60, seconds % 60))

@@ -179,7 +179,7 @@ impl Module {
             _ => return None,
         };
         let saved = |register| {
-            let RegisterRule::Offset(offset) = row.register(register) else { return None };
+            let RegisterRule::Offset(offset) = row.register(register)? else { return None };
             let at = top.checked_add_signed(offset)?.checked_sub(stack.start)?;
             Some(u64::from_le_bytes(*stack.bytes.get(usize::try_from(at).ok()?..)?.first_chunk()?))
         };

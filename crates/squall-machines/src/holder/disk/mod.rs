@@ -14,10 +14,11 @@ use std::thread;
 use std::time::{Duration, SystemTime};
 
 use fuser::{
-    BsdFileFlags, Config, Errno, FileAttr, FileHandle, FileType, Filesystem, FopenFlags,
-    Generation, INodeNo, LockOwner, OpenFlags, Owner, RenameFlags, ReplyAttr, ReplyCreate,
-    ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyStatfs, ReplyWrite, ReplyXattr,
-    Request, Session, SessionACL, TimeOrNow, WriteFlags,
+    Config, Errno, FallocateFlags, FileAttr, FileHandle, FileType, Filesystem, FopenFlags,
+    Generation, INodeNo, InitFlags, KernelConfig, LockOwner, Mode, OpenFlags, Owner, RenameFlags,
+    ReplyAttr, ReplyCreate, ReplyData, ReplyDirectory, ReplyEmpty, ReplyEntry, ReplyStatfs,
+    ReplyWrite, ReplyXattr, Request, SecurityContext, Session, SessionACL, SetAttr, TimeOrNow,
+    WriteFlags, XattrFlags,
 };
 use nix::libc;
 use nix::mount::MsFlags;
@@ -184,6 +185,12 @@ fn reply_xattr(result: Result<Vec<u8>, Errno>, size: u32, reply: ReplyXattr) {
 
 #[rustfmt::skip]
 impl Filesystem for Disk {
+    fn init(&mut self, _: &Request, config: &mut KernelConfig) -> io::Result<()> {
+        // The parts of a direct write could otherwise arrive out of order.
+        config.remove_capabilities(InitFlags::FUSE_ASYNC_DIO);
+        Ok(())
+    }
+
     fn lookup(&self, _: &Request, parent: INodeNo, name: &OsStr, reply: ReplyEntry) {
         let mut tree = self.lock_tree();
         reply_entry(tree.lookup(parent, name).and_then(|ino| tree.attributes(ino)), reply);
@@ -198,18 +205,15 @@ impl Filesystem for Disk {
     }
 
     fn setattr(
-        &self, _: &Request, ino: INodeNo, mode: Option<u32>, _: Option<u32>, _: Option<u32>,
-        size: Option<u64>, _: Option<TimeOrNow>, modified: Option<TimeOrNow>,
-        _: Option<SystemTime>, _: Option<FileHandle>, _: Option<SystemTime>, _: Option<SystemTime>,
-        _: Option<SystemTime>, _: Option<BsdFileFlags>, _: bool, reply: ReplyAttr,
+        &self, _: &Request, ino: INodeNo, changes: SetAttr, _: Option<FileHandle>, _: bool, reply: ReplyAttr,
     ) {
         let mut tree = self.lock_tree();
-        if let Some(size) = size {
+        if let Some(size) = changes.size {
             tree.modify_contents(ino, &|contents| contents.resize(size)).ok();
         }
         if let Ok(inode) = tree.inode_mut(ino) {
-            inode.mode = mode.unwrap_or(inode.mode);
-            inode.modified = match modified {
+            inode.mode = changes.mode.map_or(inode.mode, |mode| mode.bits().into());
+            inode.modified = match changes.mtime {
                 Some(TimeOrNow::SpecificTime(time)) => time,
                 Some(TimeOrNow::Now) => SystemTime::now(),
                 None => inode.modified,
@@ -224,32 +228,28 @@ impl Filesystem for Disk {
     }
 
     fn mknod(
-        &self, _: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: u32, _: Owner,
+        &self, _: &Request, parent: INodeNo, name: &OsStr, kind: FileType, mode: Mode, _: Mode, _: u32, _: Owner, _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
-        let kind = match mode & libc::S_IFMT {
-            libc::S_IFREG => FileType::RegularFile,
-            libc::S_IFSOCK => FileType::Socket,
-            libc::S_IFIFO => FileType::NamedPipe,
-            _ => return reply.error(Errno::EPERM),
-        };
-        reply_entry(self.lock_tree().create((parent, name), kind, mode), reply);
+        if !matches!(kind, FileType::RegularFile | FileType::Socket | FileType::NamedPipe) {
+            return reply.error(Errno::EPERM);
+        }
+        reply_entry(self.lock_tree().create((parent, name), kind, mode.bits().into()), reply);
     }
 
     fn mkdir(
-        &self, _: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: Owner,
+        &self, _: &Request, parent: INodeNo, name: &OsStr, mode: Mode, _: Mode, _: Owner, _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         self.lock_activity().has_writes = true;
-        reply_entry(self.lock_tree().create((parent, name), FileType::Directory, mode), reply);
+        reply_entry(self.lock_tree().create((parent, name), FileType::Directory, mode.bits().into()), reply);
     }
 
     fn create(
-        &self, _: &Request, parent: INodeNo, name: &OsStr, mode: u32, _: u32, _: i32, _: bool,
-        _: Owner, reply: ReplyCreate,
+        &self, _: &Request, parent: INodeNo, name: &OsStr, mode: Mode, _: Mode, _: OpenFlags, _: bool, _: Owner, _: &[SecurityContext<'_>], reply: ReplyCreate,
     ) {
         self.lock_activity().has_writes = true;
-        match self.lock_tree().create((parent, name), FileType::RegularFile, mode) {
+        match self.lock_tree().create((parent, name), FileType::RegularFile, mode.bits().into()) {
             Ok(new) => {
                 reply.created(ATTR_TTL, &new, Generation(0), FileHandle(0), FopenFlags::empty());
             }
@@ -258,11 +258,11 @@ impl Filesystem for Disk {
     }
 
     fn tmpfile(
-        &self, _: &Request, _: INodeNo, mode: u32, _: u32, _: i32, _: bool, _: Owner,
+        &self, _: &Request, _: INodeNo, mode: Mode, _: Mode, _: OpenFlags, _: bool, _: Owner, _: &[SecurityContext<'_>],
         reply: ReplyCreate,
     ) {
         let mut tree = self.lock_tree();
-        let ino = tree.create_unnamed(FileType::RegularFile, mode);
+        let ino = tree.create_unnamed(FileType::RegularFile, mode.bits().into());
         // The kernel subtracts the link that the file never had.
         match tree.attributes(ino).map(|new| FileAttr { nlink: 1, ..new }) {
             Ok(new) => {
@@ -273,12 +273,13 @@ impl Filesystem for Disk {
     }
 
     fn setxattr(
-        &self, _: &Request, ino: INodeNo, name: &OsStr, value: &[u8], flags: i32, _: u32,
+        &self, _: &Request, ino: INodeNo, name: &OsStr, value: &[u8], flags: XattrFlags, _: u32, _: bool,
         reply: ReplyEmpty,
     ) {
         self.lock_activity().has_writes = true;
         let mut tree = self.lock_tree();
-        reply_empty(tree.inode_mut(ino).and_then(|it| it.xattrs.set(name, value, flags)), reply);
+        let result = tree.inode_mut(ino).and_then(|it| it.xattrs.set(name, value, flags.bits()));
+        reply_empty(result, reply);
     }
 
     fn getxattr(&self, _: &Request, ino: INodeNo, name: &OsStr, size: u32, reply: ReplyXattr) {
@@ -295,7 +296,7 @@ impl Filesystem for Disk {
     }
 
     fn symlink(
-        &self, _: &Request, parent: INodeNo, name: &OsStr, target: &Path, _: Owner,
+        &self, _: &Request, parent: INodeNo, name: &OsStr, target: &Path, _: Owner, _: &[SecurityContext<'_>],
         reply: ReplyEntry,
     ) {
         let mut tree = self.lock_tree();
@@ -361,9 +362,10 @@ impl Filesystem for Disk {
     }
 
     fn fallocate(
-        &self, _: &Request, ino: INodeNo, _: FileHandle, offset: u64, length: u64, mode: i32,
+        &self, _: &Request, ino: INodeNo, _: FileHandle, offset: u64, length: u64, flags: FallocateFlags,
         reply: ReplyEmpty,
     ) {
+        let mode = flags.bits();
         let is_clearing = mode & (libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_ZERO_RANGE) != 0;
         let end = if mode & libc::FALLOC_FL_KEEP_SIZE == 0 { offset + length } else { 0 };
         if !is_clearing && mode & !libc::FALLOC_FL_KEEP_SIZE != 0 {

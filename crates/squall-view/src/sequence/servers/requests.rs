@@ -11,7 +11,7 @@ use crate::accesses::{AccessLog, Attempt};
 type Owner = Option<u64>;
 
 fn add_owner(known: Option<Owner>, request: u64) -> Owner {
-    Some(request).filter(|_| known.is_none_or(|owner| owner == Some(request)))
+    known.is_none_or(|owner| owner == Some(request)).then_some(request)
 }
 
 /// Returns two history indexes for each line of an `activity.jsonl`: that of the request which a

@@ -248,7 +248,7 @@ impl Database {
             let text = "resulting score is not a number (NaN)";
             let new = Score::from_f64(sum).ok_or_else(|| command_error(text))?;
             let is_allowed = rules.allows_update(old, new);
-            last = Some(new).filter(|_| is_allowed);
+            last = is_allowed.then_some(new);
             if !is_allowed || old == Some(new) {
                 continue;
             }

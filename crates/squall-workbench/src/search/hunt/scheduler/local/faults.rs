@@ -228,7 +228,7 @@ impl Scheduler<'_, '_> {
         }
         self.outage = Some(Outage {
             node,
-            peer: Some(peer).filter(|_| kind.starts_with("partition-")),
+            peer: kind.starts_with("partition-").then_some(peer),
             ends_after: self.acknowledged + pick(&mut self.random, OUTAGE_WRITES),
             ends_ns: self.director.now_ns() + pick(&mut self.random, OUTAGE_MS) * MS,
         });
