@@ -351,9 +351,12 @@ fn select_callers(place: &Place, frames: impl Iterator<Item = Place>) -> Vec<Pla
     let mut callers = Vec::from_iter(frames);
     callers.dedup();
 
-    // Rust's harness calls each test through a generated closure.
+    // Rust's harness calls each test through a generated closure, whose name depends on the
+    // compiler's scheme for symbols.
     let test = callers.iter().nth_back(1).unwrap_or(place).function.clone();
-    callers.pop_if(|last| last.function.strip_suffix("::{{closure}}") == Some(&test));
+    callers.pop_if(|last| {
+        matches!(last.function.strip_prefix(&test), Some("::{{closure}}" | "::{closure#0}"))
+    });
 
     if callers.len() > CALLERS_MAX {
         callers.drain(CALLERS_MAX / 2..callers.len() - CALLERS_MAX / 2);

@@ -205,7 +205,8 @@ impl Filesystem for Disk {
     }
 
     fn setattr(
-        &self, _: &Request, ino: INodeNo, changes: SetAttr, _: Option<FileHandle>, _: bool, reply: ReplyAttr,
+        &self, _: &Request, ino: INodeNo, changes: SetAttr, _: Option<FileHandle>, _: bool,
+        reply: ReplyAttr,
     ) {
         let mut tree = self.lock_tree();
         if let Some(size) = changes.size {
@@ -228,8 +229,8 @@ impl Filesystem for Disk {
     }
 
     fn mknod(
-        &self, _: &Request, parent: INodeNo, name: &OsStr, kind: FileType, mode: Mode, _: Mode, _: u32, _: Owner, _: &[SecurityContext<'_>],
-        reply: ReplyEntry,
+        &self, _: &Request, parent: INodeNo, name: &OsStr, kind: FileType, mode: Mode, _: Mode,
+        _: u32, _: Owner, _: &[SecurityContext<'_>], reply: ReplyEntry,
     ) {
         if !matches!(kind, FileType::RegularFile | FileType::Socket | FileType::NamedPipe) {
             return reply.error(Errno::EPERM);
@@ -238,15 +239,17 @@ impl Filesystem for Disk {
     }
 
     fn mkdir(
-        &self, _: &Request, parent: INodeNo, name: &OsStr, mode: Mode, _: Mode, _: Owner, _: &[SecurityContext<'_>],
-        reply: ReplyEntry,
+        &self, _: &Request, parent: INodeNo, name: &OsStr, mode: Mode, _: Mode, _: Owner,
+        _: &[SecurityContext<'_>], reply: ReplyEntry,
     ) {
         self.lock_activity().has_writes = true;
-        reply_entry(self.lock_tree().create((parent, name), FileType::Directory, mode.bits().into()), reply);
+        let mode = mode.bits().into();
+        reply_entry(self.lock_tree().create((parent, name), FileType::Directory, mode), reply);
     }
 
     fn create(
-        &self, _: &Request, parent: INodeNo, name: &OsStr, mode: Mode, _: Mode, _: OpenFlags, _: bool, _: Owner, _: &[SecurityContext<'_>], reply: ReplyCreate,
+        &self, _: &Request, parent: INodeNo, name: &OsStr, mode: Mode, _: Mode, _: OpenFlags,
+        _: bool, _: Owner, _: &[SecurityContext<'_>], reply: ReplyCreate,
     ) {
         self.lock_activity().has_writes = true;
         match self.lock_tree().create((parent, name), FileType::RegularFile, mode.bits().into()) {
@@ -258,8 +261,8 @@ impl Filesystem for Disk {
     }
 
     fn tmpfile(
-        &self, _: &Request, _: INodeNo, mode: Mode, _: Mode, _: OpenFlags, _: bool, _: Owner, _: &[SecurityContext<'_>],
-        reply: ReplyCreate,
+        &self, _: &Request, _: INodeNo, mode: Mode, _: Mode, _: OpenFlags, _: bool, _: Owner,
+        _: &[SecurityContext<'_>], reply: ReplyCreate,
     ) {
         let mut tree = self.lock_tree();
         let ino = tree.create_unnamed(FileType::RegularFile, mode.bits().into());
@@ -273,8 +276,8 @@ impl Filesystem for Disk {
     }
 
     fn setxattr(
-        &self, _: &Request, ino: INodeNo, name: &OsStr, value: &[u8], flags: XattrFlags, _: u32, _: bool,
-        reply: ReplyEmpty,
+        &self, _: &Request, ino: INodeNo, name: &OsStr, value: &[u8], flags: XattrFlags, _: u32,
+        _: bool, reply: ReplyEmpty,
     ) {
         self.lock_activity().has_writes = true;
         let mut tree = self.lock_tree();
@@ -296,8 +299,8 @@ impl Filesystem for Disk {
     }
 
     fn symlink(
-        &self, _: &Request, parent: INodeNo, name: &OsStr, target: &Path, _: Owner, _: &[SecurityContext<'_>],
-        reply: ReplyEntry,
+        &self, _: &Request, parent: INodeNo, name: &OsStr, target: &Path, _: Owner,
+        _: &[SecurityContext<'_>], reply: ReplyEntry,
     ) {
         let mut tree = self.lock_tree();
         let created = tree.create((parent, name), FileType::Symlink, 0o777).and_then(|link| {
@@ -362,8 +365,8 @@ impl Filesystem for Disk {
     }
 
     fn fallocate(
-        &self, _: &Request, ino: INodeNo, _: FileHandle, offset: u64, length: u64, flags: FallocateFlags,
-        reply: ReplyEmpty,
+        &self, _: &Request, ino: INodeNo, _: FileHandle, offset: u64, length: u64,
+        flags: FallocateFlags, reply: ReplyEmpty,
     ) {
         let mode = flags.bits();
         let is_clearing = mode & (libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_ZERO_RANGE) != 0;
