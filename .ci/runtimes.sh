@@ -68,7 +68,7 @@ step_python_versions() {
 # The shims and the recorder replace internals of Node.js, and source lines come from V8's frames.
 step_node_versions() {
   has_micromamba || return 0
-  local file filters=(shims::node::) options=()
+  local file filters=(shims::node:: stars::nodejs) options=()
   use_runtime node "$1"
   node --version
 

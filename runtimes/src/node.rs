@@ -9,6 +9,7 @@ pub const LOADER: &[File] = &embed!["node":
     "hooks/hook.cjs",
     "hooks/syncs.cjs",
     "hooks/virtual_syncs.cjs",
+    "hooks/write_file.cjs",
     "preload.cjs",
     "service/async_files.cjs",
     "service/bindings.cjs",
