@@ -1,6 +1,6 @@
 // Downloads and caches each site's robots.txt, as RFC 9309 describes.
 
-import robotsParser from "robots-parser";
+import parseRobots from "robots-parser";
 import { fetchUrl, USER_AGENT } from "./fetcher.ts";
 
 const DEFAULT_DELAY_MS = 100;
@@ -11,8 +11,6 @@ const CACHE_MS = 3_600_000;
 // Beyond this, the oldest entry is evicted.
 const MAX_CACHED_SITES = 1_000;
 
-// The package exports the function itself, but its types declare a property named `default`.
-const parseRobots = robotsParser as unknown as typeof robotsParser.default;
 type Robots = ReturnType<typeof parseRobots>;
 
 // Caching the download itself lets concurrent callers share one request.
