@@ -20,6 +20,7 @@ const PAGE_BYTES = 65536;
 const EVAL_SCRIPT = 0;
 const EVAL_MODULE = 1;
 const WASI_ENOSYS = 52;
+const HASH_SEED_BYTE = 0x5b;
 /** The result with which a callback tells QuickJS that an exception is pending. */
 const THROWN = 0;
 
@@ -220,8 +221,13 @@ export class Machine {
         new DataView(this.#api.memory.buffer).setBigUint64(address, nanoseconds, true);
         return 0;
       },
+      // This seeds only QuickJS's hash tables, which must be the same in every run.
+      random_get: (address, length) => {
+        new Uint8Array(this.#api.memory.buffer, address, length).fill(HASH_SEED_BYTE);
+        return 0;
+      },
     };
-    for (const name of ["fd_close", "fd_fdstat_get", "fd_seek", "fd_write", "random_get"]) {
+    for (const name of ["fd_close", "fd_fdstat_get", "fd_seek", "fd_write"]) {
       wasi[name] = () => WASI_ENOSYS;
     }
     return { env, wasi_snapshot_preview1: wasi };
