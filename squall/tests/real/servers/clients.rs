@@ -24,7 +24,7 @@ fn own_systems_hold_under_all_faults() {
 #[test]
 #[ignore = "needs namespaces, FUSE, Go and tsc"]
 fn the_generated_adapters_hold_and_find_stale_reads() {
-    let tsc = ["tsc", "--noCheck", "--target", "es2022", "--module", "nodenext", "adapter.ts"];
+    let tsc = ["tsc", "--ignoreConfig", "--noCheck", "--module", "nodenext", "adapter.ts"];
     let builds: [(&str, &[&str], &str); 3] = [
         ("python", &["true"], "namespaces"),
         ("go", &["go", "build", "-o", "adapter", "."], "proxies"),

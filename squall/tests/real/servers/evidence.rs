@@ -112,7 +112,9 @@ fn logs_share_a_clock_with_faults_and_operations() {
     run_cluster_test(&shell, "test.toml").assert_code(0);
     let log = shell.read("store/latest/node-logs/n1.log");
     let events: Vec<_> = log.lines().map(|line| line.rsplit(": ").next().unwrap()).collect();
-    assert_eq!(events[..5], ["started", "the load begins", "killed", "restarted", "started"]);
+    assert_eq!(events[..4], ["started", "the load begins", "killed", "restarted"]);
+    // On a busy machine, the load may end before the server has started again.
+    assert!(events[4..].contains(&"started"), "{log}");
     let trace = shell.read("store/latest/trace.jsonl");
     let position = |text| trace.find(text).unwrap();
     assert!(position(r#""do":"kill""#) < position(r#""text":"started""#));
