@@ -2,8 +2,10 @@
 
 import { callHost, internals } from "./internals.js";
 
-/** V8 keeps 10 frames. The others make up for the hidden ones. */
-const FRAMES_MAX = 16;
+/** As many as V8 keeps. */
+const VISIBLE_FRAMES_MAX = 10;
+/** The others make up for the hidden ones. */
+const FRAMES_MAX = 32;
 /** Frames of this imitation, of squall's hooks, of built-in functions and of parsed JSON. */
 const HIDDEN_FRAME = /[ (](node:|native\)|<input>)|\.cjs:/;
 const POSITION = /(file:.*):(\d+):(\d+)/;
@@ -72,6 +74,7 @@ function formatStack(error, text = "") {
     classes.add(type.name);
   }
   while (classes.has(frames[0]?.trim().split(" ")[1])) frames.shift();
+  if (Error.stackTraceLimit === FRAMES_MAX) frames.splice(VISIBLE_FRAMES_MAX);
 
   // QuickJS places `new Error(text)` at the last name in its arguments, even on a later line.
   /** @type {(...match: string[]) => string} */
@@ -79,6 +82,6 @@ function formatStack(error, text = "") {
     callHost("locateConstruction", url, Number(line), Number(column), String([...classes][0]));
   if (frames.length > 0) frames[0] = frames[0].replace(POSITION, locate);
 
-  const lines = frames.map((frame) => frame.replace(/at <\w+> \((.*)\)$/, "at $1"));
+  const lines = frames.map((frame) => frame.replace(/at (async )?<\w+> \((.*)\)$/, "at $1$2"));
   return [Error.prototype.toString.call(error), ...lines].join("\n");
 }
