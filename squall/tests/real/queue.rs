@@ -232,7 +232,7 @@ fn beanstalkd_clients_see_the_same_tasks() {
     assert!(run_shell_command("python3 client.py", &queue.shell.path("")));
     let script = format!(
         "const Jackd = require('jackd');\n(async () => {{\n  const client = new (Jackd.default \
-         ?? Jackd)({{ host: '127.0.0.1', port: {port} }});\n  \
+         ?? Jackd)({{ host: '127.0.0.1', port: {port}, autoReconnect: false }});\n  \
          const job = await client.reserve();\n  if (String(job.payload) !== \
          '{{\"to\":\"you\"}}') throw new Error(job.payload);\n  await \
          client.delete(job.id);\n  await client.quit();\n}})();"
