@@ -12,7 +12,7 @@ use crate::ActorId;
 /// | 2 | the log entry that follows a restore; heartbeats and state digests between members |
 /// | 3 | log entries with several commands; streams and numbered databases; bucket settings |
 /// | 4 | forwarded transactions that refer to the source of an earlier script |
-pub const FEATURE_LEVEL: u32 = 4;
+pub const FEATURE_LEVEL: u32 = 5;
 
 /// The state of a cluster's member list. Members are only ever appended to the list, so an ID is
 /// never reused.
