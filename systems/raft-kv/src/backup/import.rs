@@ -15,6 +15,9 @@ const ARGUMENT_OVERHEAD_BYTES: usize = 16;
 /// Maximum number of keys that an error names.
 const LISTED_MAX: usize = 20;
 
+/// Maximum number of fields whose expiry times one command reads.
+const FIELDS_PER_COMMAND: usize = 1_000;
+
 /// Returns the start of a key, quoted for a message.
 pub(super) fn quote_key(key: &[u8]) -> String {
     format!("{:?}", String::from_utf8_lossy(&key[..key.len().min(100)]))
@@ -98,6 +101,41 @@ impl UnsupportedKeys {
             Some(format!("{what} of {bytes} bytes; the limit is {} MiB", limit >> 20))
         });
         problem.iter().for_each(|problem| self.add(key, problem));
+    }
+
+    /// Records a hash if any of its fields expires, which Redis 7.4 and later allow. `pairs` holds
+    /// its fields and values. Returns `false` if the server lacks that feature.
+    pub(super) fn check_field_expiry(
+        &mut self,
+        client: &mut Client,
+        key: &[u8],
+        pairs: &[Vec<u8>],
+    ) -> Result<bool, AttemptError> {
+        for pairs in pairs.chunks(2 * FIELDS_PER_COMMAND) {
+            let count = (pairs.len() / 2).to_string();
+            let mut command = vec![b"HPEXPIRETIME", key, b"FIELDS", count.as_bytes()];
+            command.extend(pairs.iter().step_by(2).map(Vec::as_slice));
+
+            match client.call(&command)? {
+                RedisReply::List(times) => {
+                    if times.iter().any(|time| matches!(time, RedisReply::Number(0..))) {
+                        self.add(key, "fields that expire; clear their expiry with HPERSIST");
+                        break;
+                    }
+                }
+                RedisReply::Error(text) if text.starts_with("ERR unknown command") => {
+                    return Ok(false);
+                }
+                // The key has been replaced or migrated since it was read.
+                RedisReply::Error(text)
+                    if text.starts_with("WRONGTYPE") || text.starts_with("ASK ") =>
+                {
+                    break;
+                }
+                reply => return Err(AttemptError::from_reply(&reply)),
+            }
+        }
+        Ok(true)
     }
 
     /// Fails if any key was recorded.

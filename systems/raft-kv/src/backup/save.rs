@@ -8,7 +8,8 @@ use super::databases::{DATABASE_MAX, select_database};
 use super::file::{self, KeySet};
 use super::source::SourceMonitor;
 use super::target::{
-    Address, AttemptError, RetryTimer, Shard, Target, query_shards, require_all_slots,
+    Address, AttemptError, RetryTimer, Shard, Target, leader_changed_error, query_shards,
+    require_all_slots,
 };
 use super::{import, stream};
 use crate::client::{Client, RedisReply};
@@ -55,6 +56,8 @@ struct Backup<'o> {
     source: SourceMonitor,
     saved: KeySet,
     unsupported: import::UnsupportedKeys,
+    /// Whether the fields of the source's hashes can expire, until it has shown otherwise.
+    has_field_expiry: bool,
     /// The database that is being saved. The higher ones are complete.
     database: u8,
     /// The database that the commands written so far leave selected.
@@ -97,6 +100,7 @@ impl Target {
             source,
             saved: KeySet::default(),
             unsupported: import::UnsupportedKeys::default(),
+            has_field_expiry: true,
             database: DATABASE_MAX,
             selected: 0,
             done: SortedSet::new(),
@@ -142,6 +146,8 @@ impl Backup<'_> {
     fn save_member(&mut self, target: &Target, member: &Address) -> Result<(), AttemptError> {
         let mut client = target.connect(member)?;
         self.source.check(&mut client, member)?;
+        // The nodes of a cluster may run different versions.
+        self.has_field_expiry = true;
         let mut led = query_shards(&mut client, member)?;
         led.retain(|shard| shard.leader == *member && !self.done.contains(&shard.first));
         if led.is_empty() {
@@ -286,6 +292,9 @@ impl Backup<'_> {
         }
         let width = if matches!(kind.write, "HSET" | "ZADD") { 2 } else { 1 };
         self.unsupported.check_sizes(key, elements.chunks(width));
+        if kind.write == "HSET" && self.has_field_expiry {
+            self.has_field_expiry = self.unsupported.check_field_expiry(client, key, &elements)?;
+        }
         if kind.write == "ZADD" {
             // Replies list the member first, but `ZADD` takes the score first.
             elements.as_chunks_mut::<2>().0.iter_mut().for_each(|pair| pair.reverse());
@@ -403,10 +412,6 @@ fn parse_scan_page(answer: RedisReply) -> Result<(Vec<u8>, Vec<Vec<u8>>), Attemp
 /// source reports that migration.
 fn has_migrated(answer: &RedisReply) -> bool {
     matches!(answer, RedisReply::Error(text) if text.starts_with("ASK "))
-}
-
-fn leader_changed_error() -> AttemptError {
-    AttemptError::Transient("the leader has changed".to_owned())
 }
 
 fn unstable_key_error(key: &[u8]) -> AttemptError {

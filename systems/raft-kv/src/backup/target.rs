@@ -211,15 +211,29 @@ impl Target {
                 .sum::<Result<_, AttemptError>>()
                 .map_err(|it| it.with_address(leader));
         }
-        let leaders: SortedSet<_> = shards.into_iter().map(|it| it.leader).collect();
-        let size = |leader| match self.connect(leader)?.call(&[b"DBSIZE"])? {
-            RedisReply::Number(count) => Ok(count),
-            answer => Err(AttemptError::from_reply(&answer)),
+        let leaders: SortedSet<_> = shards.iter().map(|shard| &shard.leader).collect();
+        let count = |&leader| {
+            self.count_led_keys(leader, &shards).map_err(|failed| failed.with_address(leader))
         };
-        leaders
-            .iter()
-            .map(|leader| size(leader).map_err(|failed| failed.with_address(leader)))
-            .sum()
+        leaders.iter().map(count).sum()
+    }
+
+    /// Counts the keys that a member leads. Unless it agrees with `shards` before and after, the
+    /// keys of a group might be counted by no member.
+    fn count_led_keys(&self, member: &Address, shards: &[Shard]) -> Result<i64, AttemptError> {
+        let mut client = self.connect(member)?;
+        let before = query_shards(&mut client, member)?;
+        let reply = client.call(&[b"DBSIZE"])?;
+        let after = query_shards(&mut client, member)?;
+
+        let is_confirmed = |shard: &Shard| before.contains(shard) && after.contains(shard);
+        if !shards.iter().filter(|shard| shard.leader == *member).all(is_confirmed) {
+            return Err(leader_changed_error());
+        }
+        match reply {
+            RedisReply::Number(count) => Ok(count),
+            reply => Err(AttemptError::from_reply(&reply)),
+        }
     }
 
     /// Returns the member that is tried first.
@@ -284,6 +298,10 @@ pub(super) fn require_all_slots(shards: &[Shard]) -> Result<(), AttemptError> {
     } else {
         Err(AttemptError::Transient("some keys have no leader".to_owned()))
     }
+}
+
+pub(super) fn leader_changed_error() -> AttemptError {
+    AttemptError::Transient("the leader has changed".to_owned())
 }
 
 fn resolve(member: &Address) -> io::Result<SocketAddr> {

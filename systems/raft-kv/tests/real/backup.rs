@@ -147,3 +147,40 @@ fn a_backup_fails_if_a_replica_loses_its_link_after_the_last_key() {
     let error = saved.unwrap_err().to_string();
     assert!(error.ends_with("is a replica without a link to its primary"), "{error}");
 }
+
+/// Backs up a server with one hash, for whose two fields `HPEXPIRETIME` gets this reply.
+fn save_hash(expiry_times: &'static str) -> io::Result<u64> {
+    let listener = TcpListener::bind("127.0.0.1:0").unwrap();
+    let (address, is_over) = (listener.local_addr().unwrap(), &AtomicBool::new(false));
+    let answer = move |verb: &[u8]| {
+        let port = address.port();
+        let slots = format!("*1\r\n*3\r\n:0\r\n:16383\r\n*2\r\n$9\r\n127.0.0.1\r\n:{port}\r\n");
+        let reply = match verb {
+            b"CLUSTER" => &slots,
+            b"SCAN" => "*2\r\n$1\r\n0\r\n*1\r\n$4\r\ncart\r\n",
+            b"TYPE" => "+hash\r\n",
+            b"HGETALL" => "*4\r\n$1\r\na\r\n$1\r\n1\r\n$1\r\nb\r\n$1\r\n2\r\n",
+            b"PEXPIRETIME" => ":-1\r\n",
+            b"HPEXPIRETIME" => expiry_times,
+            _ => "+OK\r\n",
+        };
+        reply.to_owned()
+    };
+    thread::scope(|scope| {
+        let streams = listener.incoming().take_while(|_| !is_over.load(Ordering::SeqCst));
+        scope.spawn(move || streams.for_each(|stream| serve(stream.unwrap(), answer)));
+        let count = backup::save(address, None, &mut Vec::new());
+        is_over.store(true, Ordering::SeqCst);
+        TcpStream::connect(address).unwrap();
+        count
+    })
+}
+
+#[test]
+fn a_hash_whose_fields_expire_is_refused_instead_of_losing_their_expiry() {
+    let error = save_hash("*2\r\n:-1\r\n:1900000000000\r\n").unwrap_err();
+    assert!(error.to_string().contains("\"cart\" has fields that expire"), "{error}");
+
+    assert_eq!(save_hash("*2\r\n:-1\r\n:-1\r\n").unwrap(), 1);
+    assert_eq!(save_hash("-ERR unknown command 'HPEXPIRETIME'\r\n").unwrap(), 1);
+}
