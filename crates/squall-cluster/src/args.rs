@@ -135,6 +135,12 @@ pub struct RunArgs {
     /// store advertise it.
     #[arg(long, value_name = "ADDR", requires = "me", help_heading = "Single member")]
     pub(crate) announce: Option<String>,
+    /// A second port of the store, to which it sends cluster clients, so that KEYS, DBSIZE and
+    /// keyspace notifications are right for both kinds of client [default: chosen automatically on
+    /// a loopback address without --announce, otherwise none].
+    #[arg(long, value_name = "PORT", requires = "me", conflicts_with = "bin")]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..), help_heading = "Single member")]
+    pub(crate) cluster_port: Option<u16>,
     /// Serve the member's Prometheus metrics at http://ADDR/metrics, and the health checks
     /// /healthz and /readyz.
     #[arg(long, value_name = "ADDR", requires = "me", help_heading = "Single member")]

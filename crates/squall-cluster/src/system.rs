@@ -42,6 +42,8 @@ pub struct Descriptor {
     pub check_levels: Option<LevelValidator>,
     /// Whether the system advertises its members' addresses to clients.
     pub announces: bool,
+    /// Returns the default `--cluster-port` for a client port, if the system has that flag.
+    pub cluster_port: Option<fn(u16) -> u16>,
     /// The groups of a sharded system, which also accepts `--founders`. `None` for a single group.
     pub layout: Option<Layout>,
     /// Restores the [`Contents`] of a system that keeps data outside its replicated state.
@@ -76,6 +78,7 @@ impl Descriptor {
             worker,
             check_levels,
             announces: false,
+            cluster_port: None,
             layout: None,
             restore: None,
             setup: None,
@@ -238,6 +241,8 @@ pub struct StartConfig {
     pub doors: Vec<SocketAddr>,
     /// The address to advertise to clients, if it differs from the first listener's.
     pub announced: Option<String>,
+    /// The value of `--cluster-port`.
+    pub cluster_port: Option<u16>,
     /// The passwords and the certificate for clients.
     pub entry: AccessControl,
     /// The lines of `--passwords`, for protocols in which clients sign with them.

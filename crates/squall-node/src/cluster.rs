@@ -2,7 +2,7 @@
 
 use alloc::vec::Vec;
 
-use crate::ActorId;
+use crate::{ActorId, MachineClocks};
 
 /// The feature level of this version.
 ///
@@ -12,6 +12,7 @@ use crate::ActorId;
 /// | 2 | the log entry that follows a restore; heartbeats and state digests between members |
 /// | 3 | log entries with several commands; streams and numbered databases; bucket settings |
 /// | 4 | forwarded transactions that refer to the source of an earlier script |
+/// | 5 | log entries with clock readings; keyspace notifications between members |
 pub const FEATURE_LEVEL: u32 = 5;
 
 /// The state of a cluster's member list. Members are only ever appended to the list, so an ID is
@@ -26,11 +27,27 @@ pub struct Cluster {
     pub retired: Vec<ActorId>,
     /// The highest [feature level](FEATURE_LEVEL) that all members support.
     pub level: u32,
+    /// The clocks of each member's machine, if known. Only real members know any.
+    pub clocks: Vec<Option<MachineClocks>>,
+}
+
+impl Cluster {
+    /// Returns the clocks of a member's machine, if they are known.
+    #[must_use]
+    pub fn clocks_of(&self, member: ActorId) -> Option<MachineClocks> {
+        *self.clocks.get(member.index())?
+    }
 }
 
 impl Default for Cluster {
     /// Returns a cluster that has never changed, and whose members all run this version.
     fn default() -> Self {
-        Self { version: 0, founders: usize::MAX, retired: Vec::new(), level: FEATURE_LEVEL }
+        Self {
+            version: 0,
+            founders: usize::MAX,
+            retired: Vec::new(),
+            level: FEATURE_LEVEL,
+            clocks: Vec::new(),
+        }
     }
 }

@@ -73,6 +73,7 @@ pub mod binary;
 pub mod clock;
 mod cluster;
 pub mod liveness;
+mod machine_clocks;
 mod statistics;
 pub mod task;
 
@@ -91,6 +92,7 @@ pub use input::{
     QuorumResult,
 };
 pub use json::{escape_into, scan_error, splice_ids, to_json_string, write_error_body};
+pub use machine_clocks::{AgreedTime, MachineClocks};
 pub use node::{Never, Node};
 pub use quorum::Quorum;
 pub use random::{Random, draw_key, hash_bytes, hash_text, mix, random_word, scale};

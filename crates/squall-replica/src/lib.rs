@@ -49,7 +49,7 @@
 //! # Invariants
 //!
 //! - No member acts on its own clock. The host uses terms only to track which leader last announced
-//!   the time.
+//!   the time. Downtime is computed from logged readings (`node/downtime.rs`).
 //! - Only the leader checks the memory limit, before it proposes a write. A replica applies every
 //!   committed entry, so replicas with different limits cannot diverge. A limit that is enforced
 //!   while applying must be a constant.
@@ -79,6 +79,7 @@ pub mod groups;
 
 pub mod control;
 
+mod clock_offsets;
 mod large_responses;
 mod message;
 mod presence;

@@ -7,6 +7,7 @@ use alloc::vec::Vec;
 use squall_node::binary::{Reader, put_bytes, put_u32, put_u64};
 use squall_node::{ActorId, Form, Wire, WireError};
 
+use crate::clock_offsets::ClockReading;
 use crate::state::Owner;
 
 /// The identity of a request. A client numbers its requests, and reuses the number for a retry.
@@ -87,6 +88,8 @@ pub(crate) enum Event {
     Restored,
     /// The wall clock of a restored group's first leader, in microseconds since the Unix epoch.
     Resumed(u64),
+    /// The leader's readings of the clocks that run while the group clock is stopped.
+    Clocks(Vec<ClockReading>),
 }
 
 /// Clients that have disconnected from a member.
@@ -120,6 +123,7 @@ const RESTORED: u8 = 5;
 /// Precedes a complete record that members at feature level 0 must not apply.
 const GUARDED: u8 = 6;
 const RESUMED: u8 = 7;
+const CLOCKS: u8 = 9;
 /// The start of a batch, which members below [`BATCH_LEVEL`] reject. Each record follows with its
 /// length.
 pub(crate) const BATCH_HEADER: [u8; 5] = [0xff, 0xff, 0xff, 0xff, 8];
@@ -218,6 +222,7 @@ impl Event {
             Self::MemberList(..) => MEMBER_LIST,
             Self::Restored => RESTORED,
             Self::Resumed(_) => RESUMED,
+            Self::Clocks(_) => CLOCKS,
         });
         put_u64(&mut out, time_ms);
         match self {
@@ -228,6 +233,10 @@ impl Event {
                 put_bytes(&mut out, list);
             }
             Self::Resumed(unix_us) => put_u64(&mut out, *unix_us),
+            Self::Clocks(readings) => {
+                put_u64(&mut out, readings.len() as u64);
+                readings.iter().for_each(|reading| reading.encode(&mut out));
+            }
         }
         out
     }
@@ -288,6 +297,10 @@ impl<'e> Record<'e> {
             MEMBER_LIST => Event::MemberList(from.u64()?, from.bytes()?.to_vec()),
             RESTORED => Event::Restored,
             RESUMED => Event::Resumed(from.u64()?),
+            CLOCKS => {
+                let readings = (0..from.u64()?).map(|_| ClockReading::decode(&mut from));
+                Event::Clocks(readings.collect::<Result<_, _>>()?)
+            }
             _ => {
                 return Err(WireError::Malformed(
                     "the entry was written by a newer version".into(),

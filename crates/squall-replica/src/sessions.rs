@@ -8,6 +8,7 @@ use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_node::{ActorId, Refusal, WireError, code, scan_error, write_error_body};
 use squall_raft::{Index, Rule};
 
+use crate::clock_offsets::{ClockOffsets, ClockReading, WALL_CLOCK};
 use crate::large_responses::{LargeResponse, LargeResponses, large_size, released_response};
 use crate::presence::ClientPresence;
 use crate::recent::RecentClients;
@@ -30,6 +31,8 @@ const SESSION_BYTES: usize = 128;
 const EXTENSION_MARKER: u64 = u64::MAX;
 /// Like [`EXTENSION_MARKER`], which it precedes, for a snapshot that contains a member list.
 const MEMBER_LIST_MARKER: u64 = u64::MAX - 1;
+/// Precedes both other markers in a snapshot that contains [`ClockOffsets`].
+const CLOCKS_MARKER: u64 = u64::MAX - 2;
 
 type CommandResult<S> = Result<<S as State>::Answer, Refusal>;
 
@@ -40,6 +43,7 @@ pub(crate) struct Sessions<S: State> {
     pub(crate) state: S,
     /// The group clock as of the last entry.
     pub(crate) time_ms: u64,
+    pub(crate) clock_offsets: ClockOffsets,
     clients: RecentClients<Session<S::Answer>>,
     /// The sessions of blocking requests.
     blocking: RecentClients<BlockingSession<S::Answer>>,
@@ -83,6 +87,7 @@ impl<S: State> Sessions<S> {
         Self {
             state,
             time_ms: 0,
+            clock_offsets: ClockOffsets::default(),
             clients: RecentClients::new(),
             blocking: RecentClients::new(),
             large_responses: LargeResponses::default(),
@@ -113,8 +118,12 @@ impl<S: State> Sessions<S> {
     /// Returns a copy for [`Sessions::apply_speculatively`]. It starts without sessions, which
     /// would be expensive to copy.
     pub(crate) fn fork(&self) -> Option<Self> {
-        let (time_ms, presence) = (self.time_ms, self.presence.clone());
-        Some(Self { time_ms, presence, ..Self::new(self.state.fork()?, self.disabled_rule) })
+        Some(Self {
+            time_ms: self.time_ms,
+            clock_offsets: self.clock_offsets.clone(),
+            presence: self.presence.clone(),
+            ..Self::new(self.state.fork()?, self.disabled_rule)
+        })
     }
 
     /// Applies an entry to a fork of `base`, which must not have applied any entry that the fork
@@ -216,8 +225,31 @@ impl<S: State> Sessions<S> {
                 (self.clients, self.blocking) = (RecentClients::new(), RecentClients::new());
                 self.member_list = (0, Vec::new());
             }
-            Event::Resumed(unix_us) => self.state.on_backup_restored(at, *unix_us),
+            Event::Resumed(unix_us) => {
+                // Only the wall clock can measure the time since the backup. Logs from before
+                // feature level 5 have no readings, and must apply as they did.
+                if !self.clock_offsets.is_empty() {
+                    let reading = ClockReading::exact(WALL_CLOCK, (unix_us / 1_000).cast_signed());
+                    self.count_downtime(at.index, &[reading]);
+                }
+                let at = ApplyContext { time_ms: self.time_ms, ..at };
+                self.state.on_backup_restored(at, *unix_us);
+            }
+            Event::Clocks(readings) => self.count_downtime(at.index, readings),
         }
+    }
+
+    /// Advances the group clock by the time that it has missed according to `readings`.
+    fn count_downtime(&mut self, index: Index, readings: &[ClockReading]) {
+        let downtime_ms = self.clock_offsets.count_downtime(readings, self.time_ms);
+        self.time_ms += downtime_ms;
+        let at = ApplyContext { index, time_ms: self.time_ms };
+        if downtime_ms > 0 {
+            self.state.on_downtime(at, downtime_ms);
+        }
+
+        // Reads wait for this entry, but not for a later tick.
+        self.apply_event(at, &Event::Tick);
     }
 
     fn apply_command(
@@ -340,6 +372,10 @@ impl<S: State> Sessions<S> {
     /// Writes the first part of a snapshot: everything except the state, which follows.
     pub(crate) fn snapshot(&self, sink: &mut dyn FnMut(&[u8])) {
         let mut out = Vec::new();
+        if !self.clock_offsets.is_empty() {
+            put_u64(&mut out, CLOCKS_MARKER);
+            self.clock_offsets.encode(&mut out);
+        }
         if let (version @ 1.., list) = &self.member_list {
             put_u64(&mut out, MEMBER_LIST_MARKER);
             put_u64(&mut out, *version);
@@ -388,6 +424,11 @@ impl<S: State> Sessions<S> {
     ) -> Result<Self, WireError> {
         let (mut blocking, mut presence) = (RecentClients::new(), ClientPresence::default());
         let (mut time_ms, mut member_list) = (from.u64()?, (0, Vec::new()));
+        let mut clock_offsets = ClockOffsets::default();
+        if time_ms == CLOCKS_MARKER {
+            clock_offsets = ClockOffsets::decode(from)?;
+            time_ms = from.u64()?;
+        }
         if time_ms == MEMBER_LIST_MARKER {
             member_list = (from.u64()?, from.bytes()?);
             time_ms = from.u64()?;
@@ -405,7 +446,7 @@ impl<S: State> Sessions<S> {
             clients.put(&client, at, Session { last_request_id, response });
         }
         let restored = Self::new(state, without);
-        Ok(Self { time_ms, clients, blocking, presence, member_list, ..restored })
+        Ok(Self { time_ms, clock_offsets, clients, blocking, presence, member_list, ..restored })
     }
 }
 

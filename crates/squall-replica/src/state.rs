@@ -13,8 +13,8 @@ pub struct ApplyContext {
     /// The command's log index. It is unique, unless the command
     /// [may share an entry](State::can_batch).
     pub index: Index,
-    /// The group clock in milliseconds. It runs only while there is a leader, is monotonic, and is
-    /// independent of the machines' wall clocks.
+    /// The group clock in milliseconds. It is monotonic, and runs only while there is a leader,
+    /// unless the state [counts downtime](State::COUNTS_DOWNTIME).
     pub time_ms: u64,
 }
 
@@ -86,6 +86,10 @@ pub trait State: Sized {
 
     /// Whether the state has deadlines. If not, [`State::deadline`] is never called.
     const HAS_DEADLINES: bool = Self::KNOWS_OWNERS;
+
+    /// Whether the group clock skips the time during which it was stopped, so that deadlines pass
+    /// while the group is down. See also [`State::on_downtime`].
+    const COUNTS_DOWNTIME: bool = false;
 
     /// Whether a read must reflect every deadline that passed before it began. If so, it waits for
     /// any pending [`State::tick`].
@@ -261,9 +265,13 @@ pub trait State: Sized {
     /// Handles an expired deadline, and advances or clears it.
     fn tick(&mut self, _at: ApplyContext) {}
 
+    /// Called when the group clock has skipped `downtime_ms`, before any deadline is handled. The
+    /// state can postpone the deadlines that clients had no chance to meet.
+    fn on_downtime(&mut self, _at: ApplyContext, _downtime_ms: u64) {}
+
     /// Called at least once after a restore from a backup, before any command or query, with the
-    /// leader's wall clock in microseconds since the Unix epoch. The group clock has stood still
-    /// since the backup, and the original group may have used any later log index.
+    /// members' wall clock in microseconds since the Unix epoch. The group clock may have stood
+    /// still since the backup, and the original group may have used any later log index.
     fn on_backup_restored(&mut self, _at: ApplyContext, _unix_us: u64) {}
 
     /// Called when a client that sent commands has disconnected, or its member has been silent for

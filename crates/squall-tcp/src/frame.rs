@@ -12,6 +12,7 @@ use squall_node::clock::Hybrid;
 use squall_node::{Form, Outgoing, WireError};
 use squall_wire::{FRAME_BYTES_MAX, read_frame};
 
+use crate::clocks::ClockSample;
 use crate::health::DiskCondition;
 use crate::member_list::MemberList;
 
@@ -75,6 +76,7 @@ pub(crate) struct Heartbeat {
     pub(crate) is_stopping: bool,
     #[serde(default)]
     pub(crate) is_loading: bool,
+    pub(crate) clocks: Option<ClockSample>,
 }
 
 /// The sender's knowledge of its cluster, as JSON.
@@ -94,6 +96,8 @@ pub(crate) struct ClusterNotice {
     /// The sender's durable checkpoint number, and the highest that the recipient has reported.
     pub(crate) checkpoint: Option<u64>,
     pub(crate) recipient_checkpoint: Option<u64>,
+    /// The sender's clocks when it sent its hello. This needs feature level 5.
+    pub(crate) clocks: Option<ClockSample>,
 }
 
 impl ClusterNotice {

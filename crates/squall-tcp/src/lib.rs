@@ -66,6 +66,7 @@ mod frame;
 mod member_list;
 
 mod client;
+mod clocks;
 mod directory;
 mod links;
 mod memory;
@@ -84,6 +85,7 @@ mod health;
 mod member;
 
 pub use channel::Channel;
+pub use clocks::agreed_unix_time;
 pub use handle::{ClusterOverview, Handle, MemberStatistics, Status};
 pub use health::{ClusterHealth, DiskCondition, PeerReport};
 pub use member::Member;

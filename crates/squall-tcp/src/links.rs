@@ -11,6 +11,7 @@ use squall_node::{
     write_error_body,
 };
 
+use crate::clocks::ClockSample;
 use crate::connection::{Connection, ReadStatus};
 use crate::frame::{self, Hello};
 use crate::tls::TlsConfig;
@@ -280,6 +281,7 @@ impl Link {
             else {
                 return None;
             };
+            self.hello.notice.clocks = Some(ClockSample::now());
             self.hello.encode(connection.output_mut());
             (self.state, self.up_since) = (State::Up(connection), now);
         }

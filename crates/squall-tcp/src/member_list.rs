@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind, Write};
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use squall_node::{ActorId, Cluster};
+use squall_node::{ActorId, Cluster, MachineClocks};
 
 use crate::directory::{lock_directory, new_disk_id};
 use crate::options::{Peer, ServeError};
@@ -191,7 +191,7 @@ impl MemberList {
     }
 
     /// Returns what the node needs to know about the list.
-    pub(crate) fn to_cluster(&self, level: u32) -> Cluster {
+    pub(crate) fn to_cluster(&self, level: u32, clocks: Vec<Option<MachineClocks>>) -> Cluster {
         let all = (0..).map(ActorId).zip(&self.members);
         let retired =
             all.filter(|(_, it)| it.standing != MembershipState::Active).map(|(id, _)| id);
@@ -200,6 +200,7 @@ impl MemberList {
             founders: self.founders,
             retired: retired.collect(),
             level,
+            clocks,
         }
     }
 }

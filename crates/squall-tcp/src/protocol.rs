@@ -11,6 +11,9 @@ pub trait Protocol {
     /// The per-connection state.
     type Client: Default;
 
+    /// Called for a new connection to the [second listener](crate::Member::add_client_listener).
+    fn accepted_on_second_listener(&self, _client: &mut Self::Client) {}
+
     /// Parses a client's next request from its unconsumed input. After [`DecodeStep::More`], it is
     /// called again with the same bytes followed by new ones.
     fn decode(&self, client: &mut Self::Client, bytes: &[u8]) -> DecodeStep<Self::Message>;

@@ -10,6 +10,7 @@ use squall_raft_kv::client::{Client, RedisReply};
 
 use crate::members::Cluster;
 use crate::store::{groups_per_leader, try_call};
+use crate::whole_answers::advertised_addresses;
 
 fn start_store(count: usize, founders: usize) -> Cluster {
     let mut cluster = Cluster::for_system("store", count);
@@ -38,22 +39,29 @@ fn fill_keys(cluster: &Cluster, count: usize) -> BTreeSet<Vec<u8>> {
 fn scan_returns_every_key_while_groups_move() {
     let mut cluster = start_store(4, 3);
     let mut missing = fill_keys(&cluster, 2_000);
-    let mut step = |cluster: &Cluster, at: usize, cursor: &[u8]| {
-        let RedisReply::List(page) = cluster.call(at, &[b"SCAN", cursor, b"COUNT", b"50"]) else {
-            panic!("no page")
-        };
+    // A cluster client scans each member, and gets only the keys that it leads.
+    let cluster_ports = advertised_addresses(&cluster);
+    let mut step = |at: usize, cursor: &[u8]| {
+        let mut page = Vec::new();
+        wait_until("a page", || {
+            let mut client = Client::connect(cluster_ports[at], TIMEOUT).unwrap();
+            let reply = client.call(&[b"SCAN", cursor, b"COUNT", b"50"]).unwrap();
+            let RedisReply::List(found) = reply else { return false };
+            page = found;
+            true
+        });
         let [RedisReply::Value(Some(next)), RedisReply::List(keys)] = &page[..] else {
             panic!("{page:?}")
         };
         missing.retain(|key| !keys.contains(&RedisReply::Value(Some(key.clone()))));
         next.clone()
     };
-    let cursors = [0, 1, 2].map(|at| step(&cluster, at, b"0"));
+    let cursors = [0, 1, 2].map(|at| step(at, b"0"));
     cluster.start(3, "--founders 3");
     wait_until("the newcomer leads", || groups_per_leader(&cluster, 0).len() == 4);
     for (at, mut cursor) in cursors.into_iter().enumerate() {
         while cursor != b"0" {
-            cursor = step(&cluster, at, &cursor);
+            cursor = step(at, &cursor);
         }
     }
     assert_eq!(missing.len(), 0);

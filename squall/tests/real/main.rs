@@ -34,6 +34,7 @@ mod debugger;
 mod delivery;
 mod doc_examples;
 mod doctor;
+mod downtime;
 mod extremes;
 mod failover;
 // These tests inject their faults with `LD_PRELOAD`.
@@ -108,4 +109,5 @@ mod tiny_runs;
 mod traces;
 mod tutorial;
 mod virtual_time;
+mod whole_answers;
 mod workers;

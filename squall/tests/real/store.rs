@@ -37,6 +37,8 @@ with c.lock("lock", timeout=9) as lock: assert lock.owned()
 # A client that knows nothing of clusters finds every key at every member.
 one = redis.Redis(port=port, decode_responses=True)
 assert [one.get(f"k{n}") for n in range(100, 200)] == [str(n) for n in range(100, 200)]
+assert one.dbsize() == c.dbsize(target_nodes=c.PRIMARIES) == 200
+assert sorted(one.keys()) == sorted(one.scan_iter()) == sorted(c.keys(target_nodes=c.PRIMARIES))
 with one.pipeline() as many:
     many.watch("{x}a"), many.multi(), many.set("{x}a", 1), many.incr("{x}b")
     assert many.execute() == [True, 1]
@@ -77,6 +79,9 @@ const numbers = [...Array(50).keys()];
     const results = await client.multi().set("{js}a", "7").get("{js}a").exec();
     assert.deepEqual(results.flat().filter(Boolean), ["OK", "7"]);
   }
+  const sizes = await Promise.all(clients[0].nodes("master").map((node) => node.dbsize()));
+  const total = sizes.reduce((sum, size) => sum + size);
+  assert.deepEqual([total, await clients[1].dbsize(), await clients[3].dbSize()], [51, 51, 51]);
   console.log("done");
   process.exit(0);
 })();
@@ -200,7 +205,7 @@ fn member_without_a_quorum_serves_only_stale_reads() {
         let value = RedisReply::Value(Some(b"1".to_vec()));
         let peek = |cluster: &Cluster, question: &[&[u8]]| {
             let mut client = Client::connect(cluster.members[0].clients, TIMEOUT).unwrap();
-            assert_eq!(client.call(&[b"READONLY"]).unwrap(), RedisReply::Text("OK".into()));
+            assert_eq!(client.call(&[b"SQ.STALE", b"ON"]).unwrap(), RedisReply::Text("OK".into()));
             client.call(question).unwrap()
         };
         wait_until("it is there", || peek(&cluster, &[b"GET", b"x"]) == value);
@@ -209,20 +214,22 @@ fn member_without_a_quorum_serves_only_stale_reads() {
         let answer = client.call(&[b"GET", b"x"]).unwrap();
         assert!(matches!(answer, RedisReply::Error(_)), "{system}: {answer:?}");
         wait_until("a stale read", || peek(&cluster, &[b"GET", b"x"]) == value);
-        // Writes still fail, even with `READONLY`.
+        // Writes still fail, even if stale reads are allowed.
         let answer = peek(&cluster, &[b"SET", b"x", b"2"]);
         assert!(matches!(answer, RedisReply::Error(_)), "{system}: {answer:?}");
-        // `READWRITE` switches back to linearizable reads.
+        // Libraries send `READONLY` by default, so it must not allow them.
         assert_eq!(client.call(&[b"READONLY"]).unwrap(), RedisReply::Text("OK".into()));
+        assert!(matches!(client.call(&[b"GET", b"x"]).unwrap(), RedisReply::Error(_)));
+        assert_eq!(client.call(&[b"SQ.STALE", b"ON"]).unwrap(), RedisReply::Text("OK".into()));
         assert_eq!(client.call(&[b"GET", b"x"]).unwrap(), value);
-        assert_eq!(client.call(&[b"READWRITE"]).unwrap(), RedisReply::Text("OK".into()));
+        assert_eq!(client.call(&[b"SQ.STALE", b"OFF"]).unwrap(), RedisReply::Text("OK".into()));
         assert!(matches!(client.call(&[b"GET", b"x"]).unwrap(), RedisReply::Error(_)));
     }
 }
 
 /// A member that has just started has not yet heard from its peers or replayed its log.
 #[test]
-fn readonly_never_reads_from_a_member_that_is_starting() {
+fn stale_reads_never_come_from_a_member_that_is_starting() {
     for system in ["raft-kv", "store"] {
         let mut cluster = Cluster::for_system(system, 3);
         (0..3).for_each(|at| cluster.start(at, ""));
@@ -234,7 +241,7 @@ fn readonly_never_reads_from_a_member_that_is_starting() {
             cluster.start(0, "");
             let mut read = None;
             wait_until("a read", || {
-                let requests: [&[&[u8]]; 2] = [&[b"READONLY"], &[b"GET", b"x"]];
+                let requests: [&[&[u8]]; 2] = [&[b"SQ.STALE", b"ON"], &[b"GET", b"x"]];
                 let client = Client::connect(cluster.members[0].clients, TIMEOUT);
                 let answers = client.and_then(|mut client| client.pipeline(requests.into_iter()));
                 read = answers.ok().and_then(|mut answers| answers.pop());

@@ -10,7 +10,7 @@
 //! as a string.
 
 use std::fmt::Debug;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{FromRequestParts, Path, State};
@@ -217,7 +217,7 @@ const TTL_SECONDS_MAX: u64 = 3_155_760_000;
 
 fn expiry_after(time: Duration) -> Expiry {
     let ms = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let now = squall_tcp::agreed_unix_time();
     Expiry::After { ms: ms(time), unix_ms: ms(now.saturating_add(time)) }
 }
 

@@ -9,7 +9,7 @@ use crate::operations::{Change, Query, Reply, Results, Transaction, put_results,
 
 pub use crate::commands::command_keys;
 #[cfg(feature = "doors")]
-pub use crate::redis::{AdminCommand, AuthenticatedRedis, Dialect, PasswordCheck, Redis};
+pub use crate::redis::{AdminCommand, AuthenticatedRedis, Dialect, KeyScope, PasswordCheck, Redis};
 
 /// A client request or a response.
 #[derive(Clone, Debug, PartialEq, Eq)]

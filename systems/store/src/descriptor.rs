@@ -1,12 +1,17 @@
 //! The sharded store as `squall run` sees it.
 
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpListener};
 
-use squall_cluster::{ClientProfile, Descriptor, Endpoint, Failure, StartConfig};
-use squall_raft_kv::cluster::{CLIENTS, SingleReplicaRequest, serve_redis};
+use squall_cluster::{
+    ClientProfile, Descriptor, Endpoint, Failure, StartConfig, listen, serve_failure,
+};
+use squall_raft_kv::cluster::{
+    CLIENTS, ServeMember, SingleReplicaRequest, behind_tls, serve_redis,
+};
 use squall_replica::groups::Layout;
 use squall_tcp::Handle;
 
+use crate::node::default_cluster_address;
 use crate::server::{Cluster, Levels, serve as serve_member};
 
 /// The system's descriptor.
@@ -25,6 +30,7 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     },
     check_levels: Some(|choices| parse_levels(choices).map(drop)),
     announces: true,
+    cluster_port: Some(|port| default_cluster_address(([127, 0, 0, 1], port).into()).port()),
     layout: Some(Layout::standard()),
     ..Descriptor::new(
         "store",
@@ -39,12 +45,45 @@ const ENDPOINTS: &[Endpoint] =
 
 /// Runs a member.
 fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
-    let address = start.announced.clone().map_or_else(|| reachable_address(&start), Ok)?;
-    let cluster =
-        Cluster { founders: start.founders, address, levels: parse_levels(&start.levels)? };
-    serve_redis(start, ready, &|options, knows, stop, ready| {
-        serve_member(options, cluster.clone(), knows, stop, ready)
-    })
+    let mut address = start.announced.clone().map_or_else(|| reachable_address(&start), Ok)?;
+    let levels = parse_levels(&start.levels)?;
+
+    // Cluster clients are told the cluster port, which is how a member recognizes them.
+    let mut cluster_port = None;
+    let mut tunnel = None;
+    if let Some(public) = open_cluster_port(&start)? {
+        let port = public.local_addr().map_err(|error| serve_failure(error.into()))?.port();
+        let (host, _) = address.rsplit_once(':').expect("an advertised address has a port");
+        address = format!("{host}:{port}");
+
+        let (plain, running) = behind_tls(public, &start.entry)?;
+        cluster_port = Some(plain);
+        tunnel = running;
+    }
+
+    let cluster = Cluster { founders: start.founders, address, cluster_port, levels };
+    let member: ServeMember<'_> =
+        Box::new(|options, knows, stop, ready| serve_member(options, cluster, knows, stop, ready));
+    let ended = serve_redis(start, ready, member);
+    drop(tunnel);
+    ended
+}
+
+/// Opens the port for cluster clients. There is a default only if they run on this machine, since a
+/// firewall or a proxy would keep them from a port that the operator has not chosen.
+fn open_cluster_port(start: &StartConfig) -> Result<Option<TcpListener>, Failure> {
+    let redis = start.doors[0];
+    let opened = match start.cluster_port {
+        Some(port) => listen(SocketAddr::new(redis.ip(), port)),
+        None if redis.ip().is_loopback() && start.announced.is_none() => {
+            let taken = |address: &SocketAddr| start.doors.contains(address);
+            let any_port = SocketAddr::new(redis.ip(), 0);
+            let preferred = Some(default_cluster_address(redis)).filter(|address| !taken(address));
+            listen(preferred.unwrap_or(any_port)).or_else(|_| listen(any_port))
+        }
+        None => return Ok(None),
+    };
+    opened.map(Some).map_err(serve_failure)
 }
 
 /// Returns the address to advertise without `--announce`. Clients cannot connect to a wildcard

@@ -1,11 +1,15 @@
 //! A member, which hosts some of the groups and knows where the others are.
 
+use std::net::SocketAddr;
+
 use squall_node::{Launcher, Refusal, code, hash_text, mix};
 use squall_raft_kv::message::Command;
 use squall_raft_kv::operations::{Change, Expiry, Query};
 use squall_raft_kv::slot;
 use squall_raft_kv::state::{Kv, Store};
-use squall_replica::groups::{Groups, KeyAccess, ShardedService, Version, Versioned};
+use squall_replica::groups::{
+    AnnouncementParts, Groups, KeyAccess, ShardedService, Version, Versioned,
+};
 use squall_replica::{Service, StateOperation, needs_upgrade};
 
 use crate::keys::{AccessedKeys, accessed_keys};
@@ -197,25 +201,44 @@ impl ShardedService for ShardRouter {
         scan::to_single_group_scan(request.clone())
     }
 
-    /// As in Redis Cluster, published messages reach every member, but keyspace notifications do
-    /// not.
-    fn split_off_broadcast(announcement: &mut Command) -> Option<Command> {
-        let Command::Values(messages) = announcement else { return None };
-        let is_local = |channel: &[u8]| {
+    fn split_announcement(announcement: Command) -> AnnouncementParts<Command> {
+        let Command::Values(messages) = announcement else { return (None, None) };
+        let is_notification = |channel: &[u8]| {
             channel.starts_with(b"__keyspace@0__:") || channel.starts_with(b"__keyevent@0__:")
         };
-        let (mut all, mut shared) = (std::mem::take(messages).into_iter(), Vec::new());
-        while let (Some(channel), Some(message)) = (all.next(), all.next()) {
-            let list =
-                if channel.as_deref().is_some_and(is_local) { &mut *messages } else { &mut shared };
-            list.extend([channel, message]);
+
+        let mut published = Vec::new();
+        let mut changes = Vec::new();
+        let mut messages = messages.into_iter();
+        while let (Some(channel), Some(message)) = (messages.next(), messages.next()) {
+            if channel.as_deref().is_some_and(is_notification) {
+                changes.extend([channel, message]);
+            } else {
+                published.extend([channel, message]);
+            }
         }
-        (!shared.is_empty()).then_some(Command::Values(shared))
+
+        let part = |messages: Vec<_>| (!messages.is_empty()).then_some(Command::Values(messages));
+        (part(published), part(changes))
     }
 
-    fn is_called(name: &str, so: &str) -> bool {
-        name == so || redis_node_id(name) == so
+    fn is_called(name: &str, address: Option<&str>, given: &str) -> bool {
+        let has_address = |address: &str| {
+            address == given
+                || given
+                    .parse()
+                    .is_ok_and(|given| default_cluster_address(given).to_string() == address)
+        };
+        name == given || redis_node_id(name) == given || address.is_some_and(has_address)
     }
+}
+
+/// Returns the cluster port of a member that has its Redis port at `address`, unless it is in use
+/// or the operator chooses another. It is above the range of Linux's ephemeral ports.
+pub(crate) const fn default_cluster_address(address: SocketAddr) -> SocketAddr {
+    const FIRST_PORT: u16 = 61_000;
+    const PORT_COUNT: u16 = 4_500;
+    SocketAddr::new(address.ip(), FIRST_PORT + address.port() % PORT_COUNT)
 }
 
 fn integer_result(answer: &Command) -> i64 {

@@ -2,13 +2,18 @@
 //! members serve which slots.
 
 use squall_node::{Field, Outgoing, Refusal, View};
-use squall_raft_kv::message::{AdminCommand, Command, Dialect};
+use squall_raft_kv::message::{AdminCommand, Command, Dialect, KeyScope};
 use squall_raft_kv::operations::{Change, Query, Transaction};
 use squall_replica::Service;
 use squall_replica::groups::{Level, Levels, Message, ShardedService};
 use squall_tcp::{DecodeStep, Protocol, RequestReadiness};
+use squall_wire::resp::{Reply, write_reply};
 
 use crate::{ShardRouter, cluster};
+
+/// The error for `KEYS` and `DBSIZE` on a connection whose scope is unknown.
+const AMBIGUOUS_SCOPE: &str = "ERR this command could cover the whole store or only this member: \
+                               use SCAN, or start the members with --cluster-port";
 
 /// The cluster's protocol adapter, which wraps that of a single-group member.
 #[derive(Clone, Debug)]
@@ -18,6 +23,8 @@ pub(crate) struct ClusterProtocol<D> {
     pub(crate) address: String,
     /// The consistency levels for connections that have not chosen one.
     pub(crate) levels: Levels,
+    /// The scope of connections to the Redis port.
+    pub(crate) default_scope: KeyScope,
 }
 
 impl<D> ClusterProtocol<D> {
@@ -48,8 +55,12 @@ impl<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>> 
     type Message = Message<Command>;
     type Client = Dialect;
 
+    fn accepted_on_second_listener(&self, client: &mut Dialect) {
+        client.join_cluster(KeyScope::Member);
+    }
+
     fn decode(&self, client: &mut Dialect, bytes: &[u8]) -> DecodeStep<Message<Command>> {
-        client.join_cluster();
+        client.join_cluster(self.default_scope);
         match self.inner.decode(client, bytes) {
             DecodeStep::More => DecodeStep::More,
             DecodeStep::Ask { used, request: squall_replica::Message::Client(command) } => {
@@ -61,6 +72,9 @@ impl<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>> 
                     && !client.try_run_exclusively()
                 {
                     return DecodeStep::Say { used: 0, bytes: Vec::new() };
+                }
+                if reads_all_keys(&command) && client.scope() != KeyScope::Member {
+                    return read_whole_store(client, used, command);
                 }
                 self.record_level(client, &command);
                 DecodeStep::Ask {
@@ -156,14 +170,21 @@ impl<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>> 
     }
 
     fn may_have_subscribers(&self, news: &Message<Command>) -> bool {
-        let Message::Client(news) = news else { return false };
+        let (Message::Client(news) | Message::AllGroups(news) | Message::LedGroups(news)) = news
+        else {
+            return false;
+        };
         self.inner.may_have_subscribers(&squall_replica::Message::Client(news.clone()))
     }
 
     fn announce(&self, client: &Dialect, news: &Message<Command>, out: &mut Vec<u8>) {
-        if let Message::Client(news) = news
-            && client.is_subscribed()
-        {
+        let news = match (news, client.scope()) {
+            (Message::Client(news), _)
+            | (Message::LedGroups(news), KeyScope::Member)
+            | (Message::AllGroups(news), KeyScope::Store | KeyScope::Unknown) => news,
+            _ => return,
+        };
+        if client.is_subscribed() {
             self.inner.announce(client, &squall_replica::Message::Client(news.clone()), out);
         }
     }
@@ -199,11 +220,24 @@ const fn wrap_with_level(client: &Dialect, command: Command) -> Message<Command>
 }
 
 const fn accesses_all_keys(command: &Command) -> bool {
-    matches!(
-        command,
-        Command::Ask(Query::DbSize | Query::Keys(_) | Query::Scan { .. })
-            | Command::Change(Change::FlushAll | Change::Announce(Some(_)))
-    )
+    reads_all_keys(command)
+        || matches!(command, Command::Change(Change::FlushAll | Change::Announce(Some(_))))
+}
+
+const fn reads_all_keys(command: &Command) -> bool {
+    matches!(command, Command::Ask(Query::DbSize | Query::Keys(_) | Query::Scan { .. }))
+}
+
+/// Sends a read of all keys to every group. That would be wrong for a cluster client, which adds up
+/// the answers of all members, except for `SCAN`, which may return a key more than once.
+fn read_whole_store(client: &Dialect, used: usize, read: Command) -> DecodeStep<Message<Command>> {
+    if client.scope() == KeyScope::Store || matches!(read, Command::Ask(Query::Scan { .. })) {
+        return DecodeStep::Ask { used, request: Message::AllGroups(read) };
+    }
+
+    let mut bytes = Vec::new();
+    write_reply(&mut bytes, Reply::Error(AMBIGUOUS_SCOPE), client.is_resp3());
+    DecodeStep::Say { used, bytes }
 }
 
 /// Attaches the watched keys to a `WATCH`, so that it is routed to their group. Only that group

@@ -47,12 +47,16 @@ pub(super) fn render_compose_file(system: &System, args: &RunArgs) -> String {
             let port = port.saturating_add(n - 1);
             format!("\"127.0.0.1:{port}:{inside}\"")
         });
-        let ports = ports.collect::<Vec<_>>().join(", ");
+        let cluster_port =
+            system.cluster_port.map(|default| default(chosen[0].saturating_add(n - 1)));
+        let published = cluster_port.map(|port| format!("\"127.0.0.1:{port}:{port}\""));
+        let ports = ports.chain(published).collect::<Vec<_>>().join(", ");
         // Clients run outside the containers, so advertise the published port.
-        let announced = match system.announces {
+        let mut announced = match system.announces {
             true => format!(" \"--announce\", \"127.0.0.1:{}\",", chosen[0].saturating_add(n - 1)),
             false => String::new(),
         };
+        announced.extend(cluster_port.map(|port| format!(" \"--cluster-port\", \"{port}\",")));
         text.push_str(&format!(
             "  n{n}:\n    image: squall\n{later}    hostname: n{n}\n    restart: \
              unless-stopped\n    read_only: true\n    stop_grace_period: 20s\n    \

@@ -77,6 +77,7 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
         options,
         doors: endpoints,
         announced,
+        cluster_port: args.cluster_port,
         entry,
         passwords,
         founders,

@@ -113,6 +113,9 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
     if args.jwt_secrets.is_some() && !system.accepts_tokens {
         return Err(Failure::usage(format!("--jwt-secrets: {name} does not accept tokens")));
     }
+    if args.cluster_port.is_some() && system.cluster_port.is_none() {
+        return Err(Failure::usage(format!("--cluster-port: {name} has no cluster clients")));
+    }
     if let Some(founders) = args.founders {
         check_founder_count(system, args, founders)?;
     }

@@ -15,6 +15,11 @@ use crate::record::{put_named_message, read_named_message};
 
 /// The name of the message that carries an announcement to another member.
 pub(super) const MESSAGE_NAME: &str = "announcement";
+/// The feature level from which a leader also sends the changes to its keys to the other members.
+const CHANGES_LEVEL: u32 = 5;
+
+/// The part of an announcement that is for every subscriber, and the part about the group's keys.
+pub type AnnouncementParts<M> = (Option<M>, Option<M>);
 
 impl<S: ShardedService> Groups<S> {
     /// Delivers the announcements of the groups that this member leads.
@@ -23,20 +28,41 @@ impl<S: ShardedService> Groups<S> {
         for (&group, replica) in &mut self.replicas {
             all.extend(replica.node_mut().take_announcements().into_iter().map(|it| (group, it)));
         }
-        for (group, Announcement { first, last, mut message }) in all {
-            let shared = S::split_off_broadcast(&mut message);
-            ctx.announce(&Message::Client(message));
-            let Some(message) = shared else { continue };
-            let mut body = Vec::new();
-            [first, last].iter().for_each(|index| put_u64(&mut body, index.0));
-            put_named_message(&mut body, &message);
-            let (name, form) = (MESSAGE_NAME.into(), Form::Binary);
-            let word = EncodedMessage { msg_id: None, in_reply_to: None, name, form, body };
-            let carrier = Message::Within { group, word };
-            for peer in ctx.peers().into_iter().filter(|peer| self.peers.contains_key(peer)) {
-                ctx.send_after(Position(0), peer, &carrier);
+        for (group, Announcement { first, last, message }) in all {
+            // Older members would pass changes to keys on to all of their subscribers.
+            let (published, changes) = S::split_announcement(message.clone());
+            let forwarded = match ctx.cluster().level {
+                CHANGES_LEVEL.. => Some(&message),
+                _ => published.as_ref(),
+            };
+            if let Some(message) = forwarded {
+                self.send_announcement(ctx, group, &Announcement { first, last, message });
             }
+
+            if let Some(changes) = &changes {
+                ctx.announce(&Message::LedGroups(changes.clone()));
+            }
+            let message = (published, changes);
             self.announce_if_new(ctx, group, Announcement { first, last, message });
+        }
+    }
+
+    fn send_announcement(
+        &self,
+        ctx: &mut Ctx<'_, Self>,
+        group: u16,
+        announcement: &Announcement<&S::Message>,
+    ) {
+        let mut body = Vec::new();
+        put_u64(&mut body, announcement.first.0);
+        put_u64(&mut body, announcement.last.0);
+        put_named_message(&mut body, announcement.message);
+
+        let (name, form) = (MESSAGE_NAME.into(), Form::Binary);
+        let word = EncodedMessage { msg_id: None, in_reply_to: None, name, form, body };
+        let carrier = Message::Within { group, word };
+        for peer in ctx.peers().into_iter().filter(|peer| self.peers.contains_key(peer)) {
+            ctx.send_after(Position(0), peer, &carrier);
         }
     }
 
@@ -48,7 +74,11 @@ impl<S: ShardedService> Groups<S> {
     ) {
         let decode = |mut from: Reader<'_>| -> Result<_, WireError> {
             let (first, last) = (Index(from.u64()?), Index(from.u64()?));
-            Ok(Announcement { first, last, message: read_named_message(&mut from)? })
+            Ok(Announcement {
+                first,
+                last,
+                message: S::split_announcement(read_named_message(&mut from)?),
+            })
         };
         if let Ok(announcement) = decode(Reader::new(body)) {
             self.announce_if_new(ctx, group, announcement);
@@ -59,12 +89,20 @@ impl<S: ShardedService> Groups<S> {
         &mut self,
         ctx: &mut Ctx<'_, Self>,
         group: u16,
-        announcement: Announcement<S::Message>,
+        announcement: Announcement<AnnouncementParts<S::Message>>,
     ) {
         let known = self.announced.entry(group).or_default();
-        if announcement.first > *known {
-            *known = announcement.last;
-            ctx.announce(&Message::Client(announcement.message));
+        if announcement.first <= *known {
+            return;
+        }
+        *known = announcement.last;
+
+        let (published, changes) = announcement.message;
+        if let Some(changes) = changes {
+            ctx.announce(&Message::AllGroups(changes));
+        }
+        if let Some(published) = published {
+            ctx.announce(&Message::Client(published));
         }
     }
 }

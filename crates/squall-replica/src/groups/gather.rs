@@ -30,14 +30,13 @@ impl<M: Clone> Clone for ScatterGather<M> {
 impl<S: ShardedService> Groups<S> {
     /// Sends a write to all groups, or a read to the groups that this member leads.
     pub(super) fn scatter(&mut self, ctx: &mut Ctx<'_, Self>, from: Sender, request: S::Message) {
-        let me = ctx.me();
-        let is_write = !matches!(S::ask(&request), Ok(StateOperation::Read(_)));
-        let mut groups: Vec<u16> = Vec::new();
-        if is_write {
-            groups.extend(0..self.layout.groups);
+        if is_write::<S>(&request) {
+            return self.scatter_to_all(ctx, from, request);
         }
-        for (group, replica) in
-            self.replicas.iter().filter(|(group, _)| !is_write && self.is_voter_in(**group))
+
+        let me = ctx.me();
+        let mut groups: Vec<u16> = Vec::new();
+        for (group, replica) in self.replicas.iter().filter(|(group, _)| self.is_voter_in(**group))
         {
             match replica.node().leader() {
                 Some((_, leader)) if leader == me => groups.push(*group),
@@ -49,6 +48,27 @@ impl<S: ShardedService> Groups<S> {
                 }
             }
         }
+        self.scatter_to(ctx, from, request, groups);
+    }
+
+    /// Sends a request to all groups. It fails unless each of them responds.
+    pub(super) fn scatter_to_all(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        from: Sender,
+        request: S::Message,
+    ) {
+        self.scatter_to(ctx, from, request, (0..self.layout.groups).collect());
+    }
+
+    fn scatter_to(
+        &mut self,
+        ctx: &mut Ctx<'_, Self>,
+        from: Sender,
+        request: S::Message,
+        mut groups: Vec<u16>,
+    ) {
+        let is_write = is_write::<S>(&request);
         let request = self.widen_scan(request, &mut groups, ctx.now());
         if groups.is_empty() {
             return ctx.reply(from, &Message::Client(S::together(&request, Vec::new())));
@@ -59,7 +79,7 @@ impl<S: ShardedService> Groups<S> {
         let (responses, refusal) = (Vec::with_capacity(outstanding), None);
         let gathering = ScatterGather { from, request, is_write, outstanding, responses, refusal };
         self.scatter_gathers.insert(number, gathering);
-        let own = Sender { actor: me, msg_id: Some(number) };
+        let own = Sender { actor: ctx.me(), msg_id: Some(number) };
         for group in groups {
             match self.serving_replica_mut(group) {
                 Some(replica) => {
@@ -119,4 +139,8 @@ impl<S: ShardedService> Groups<S> {
             }
         }
     }
+}
+
+fn is_write<S: ShardedService>(request: &S::Message) -> bool {
+    !matches!(S::ask(request), Ok(StateOperation::Read(_)))
 }

@@ -22,6 +22,11 @@ pub enum Message<M> {
     Anyway(M),
     /// A client request with an explicit consistency level.
     At(Level, M),
+    /// A read of all keys that covers every group, wherever its leader is. Also an announcement for
+    /// the subscribers that follow every group.
+    AllGroups(M),
+    /// An announcement for the subscribers that follow only the groups that this member leads.
+    LedGroups(M),
     /// A step of a leaderless request.
     Exchange {
         /// The request's ID at the coordinating member.
@@ -78,6 +83,8 @@ const GROUP_MESSAGE: &str = "within";
 const GOSSIP: &str = "news";
 const MEMBERSHIP: &str = "seat";
 const AT_LEVEL: &str = "at";
+const ALL_GROUPS: &str = "all-groups";
+const LED_GROUPS: &str = "led-groups";
 
 impl From<&Outgoing> for EncodedMessage {
     fn from(message: &Outgoing) -> Self {
@@ -106,6 +113,8 @@ impl<M: Wire> Wire for Message<M> {
             Self::Client(message) => message.name(),
             Self::Anyway(_) => ANYWAY.into(),
             Self::At(..) => AT_LEVEL.into(),
+            Self::AllGroups(_) => ALL_GROUPS.into(),
+            Self::LedGroups(_) => LED_GROUPS.into(),
             Self::Exchange { step, .. } => step.name().into(),
             Self::Within { .. } => GROUP_MESSAGE.into(),
             Self::News(_) => GOSSIP.into(),
@@ -131,7 +140,9 @@ impl<M: Wire> Wire for Message<M> {
                 out.push(u8::from(message.form == Form::Json));
                 put_bytes(out, &message.body);
             }
-            Self::Anyway(question) => put_named_message(out, question),
+            Self::Anyway(message) | Self::AllGroups(message) | Self::LedGroups(message) => {
+                put_named_message(out, message);
+            }
             Self::At(level, request) => {
                 put_bytes(out, level.to_string().as_bytes());
                 put_named_message(out, request);
@@ -174,10 +185,16 @@ impl<M: Wire> Wire for Message<M> {
                 EncodedMessage { msg_id, in_reply_to, name, form, body: from.bytes()?.to_vec() };
             return from.end().map(|()| Self::Within { group, word: message });
         }
-        if form == Form::Binary && name == ANYWAY {
+        let wrapper: Option<fn(M) -> Self> = match (form, name) {
+            (Form::Binary, ANYWAY) => Some(Self::Anyway),
+            (Form::Binary, ALL_GROUPS) => Some(Self::AllGroups),
+            (Form::Binary, LED_GROUPS) => Some(Self::LedGroups),
+            _ => None,
+        };
+        if let Some(wrap) = wrapper {
             let mut from = Reader::new(body);
-            let question = read_named_message(&mut from)?;
-            return from.end().map(|()| Self::Anyway(question));
+            let message = read_named_message(&mut from)?;
+            return from.end().map(|()| wrap(message));
         }
         if form == Form::Binary && name == GOSSIP {
             let mut from = Reader::new(body);

@@ -37,6 +37,7 @@ use squall_node::{
 use squall_raft::{Index, Term};
 
 pub use self::admin::voting_groups;
+pub use self::announcements::AnnouncementParts;
 use self::gather::ScatterGather;
 pub use self::injected_bug::InjectedBug;
 use self::lanes::ClientPipelines;
@@ -141,16 +142,11 @@ pub trait ShardedService: Service {
         request.clone()
     }
 
-    /// Moves the part of an announcement that the subscribers on every member must receive into a
-    /// new one. Only those on the group's leader receive the rest.
-    fn split_off_broadcast(_announcement: &mut Self::Message) -> Option<Self::Message> {
-        None
-    }
+    /// Splits an announcement into its parts.
+    fn split_announcement(announcement: Self::Message) -> AnnouncementParts<Self::Message>;
 
-    /// Returns whether clients may refer to the member `name` as `so`.
-    fn is_called(name: &str, so: &str) -> bool {
-        name == so
-    }
+    /// Returns whether clients may refer to a member with this name and address as `given`.
+    fn is_called(name: &str, address: Option<&str>, given: &str) -> bool;
 }
 
 /// The timers of a member.
@@ -596,6 +592,9 @@ impl<S: ShardedService> Node for Groups<S> {
             Input::Message { from, body: Message::At(level, request) } => {
                 self.route_request(ctx, from, request, level);
             }
+            Input::Message { from, body: Message::AllGroups(read) } => {
+                self.scatter_to_all(ctx, from, read);
+            }
             Input::Message { from, body: Message::Exchange { number, step } } => {
                 self.handle_quorum_message(ctx, from.actor, number, step);
             }
@@ -638,7 +637,10 @@ impl<S: ShardedService> Node for Groups<S> {
                 self.retry_relayed_requests(ctx, Some(peer));
             }
             Input::Stop => self.replicas.values_mut().for_each(|group| ctx.stop_inner(group)),
-            Input::Reply { .. } | Input::Quorum { .. } | Input::Disk(_) => {}
+            Input::Message { body: Message::LedGroups(_), .. }
+            | Input::Reply { .. }
+            | Input::Quorum { .. }
+            | Input::Disk(_) => {}
         }
         self.end_step(ctx);
     }

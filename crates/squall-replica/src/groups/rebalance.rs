@@ -200,8 +200,7 @@ impl<S: ShardedService> Groups<S> {
         joins: bool,
     ) {
         let is_meant = |(member, name): &(&ActorId, &String)| {
-            let other = self.peers.get(member);
-            S::is_called(name, target) || other.is_some_and(|other| other.address == target)
+            S::is_called(name, self.peers.get(member).map(|peer| &*peer.address), target)
         };
         let Some(member) = self.names.iter().find(is_meant).map(|(member, _)| *member) else {
             return ctx.refuse(from, code::PRECONDITION_FAILED, "Unknown node");

@@ -102,6 +102,10 @@ impl GroupClock {
         }
     }
 
+    pub(super) const fn is_paused(&self) -> bool {
+        self.is_paused
+    }
+
     /// Records that the timer has fired.
     pub(super) const fn mark_timer_fired(&mut self) {
         self.timer_deadline = None;
@@ -133,8 +137,8 @@ impl<S: Service> Group<S> {
     }
 
     /// Runs the clock while this member leads. It resumes from the previous leader's last known
-    /// time and never skips ahead, because clients cannot renew their leases while there is no
-    /// leader.
+    /// time, because clients cannot renew their leases while there is no leader. Only a logged
+    /// [reading](super::downtime) makes it skip ahead.
     pub(super) fn run_clock_if_leader(&mut self, now: Instant) {
         let leads = self.raft.is_leader();
         if !S::State::HAS_DEADLINES {
@@ -222,18 +226,19 @@ impl<S: Service> Group<S> {
         if let Some(restore) = self.restored {
             return restore.read_index();
         }
+        let readings = self.readings_for_read();
         if !self.is_tick_due(ctx.now()) {
-            return Index::ZERO;
+            return readings;
         }
         let time_ms = self.time_ms(ctx.now());
         if let Some((index, same)) = self.clock.last_read_tick
             && same == time_ms
         {
-            return index;
+            return index.max(readings);
         }
         let index = self.propose_tick(ctx);
         self.clock.last_read_tick = index.map(|index| (index, time_ms));
-        index.unwrap_or(Index::ZERO)
+        index.unwrap_or(readings)
     }
 
     pub(super) fn propose_tick(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> Option<Index> {

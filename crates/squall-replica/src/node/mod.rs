@@ -9,6 +9,7 @@ mod clock;
 mod contact;
 mod digests;
 mod disk_space;
+mod downtime;
 mod evaluation;
 mod failover;
 mod fair_queue;
@@ -49,6 +50,7 @@ pub(crate) use self::contact::ContactTracker;
 use self::digests::Digests;
 use self::disk_space::DiskSpace;
 pub use self::disk_space::is_disk_full;
+use self::downtime::LoggedReadings;
 use self::evaluation::Evaluator;
 use self::failover::RecentResponses;
 use self::handover::Handover;
@@ -161,6 +163,7 @@ struct Group<S: Service> {
     /// When a tick was last written to probe for free space.
     last_space_probe: Instant,
     clock: GroupClock,
+    readings: LoggedReadings,
     clients: Clients,
     blocking: BlockingRequests<S>,
     /// When the leader last shuffled the membership.
@@ -360,6 +363,7 @@ impl<S: Service> Replicated<S> {
             last_full_disk_attempt: ctx.now(),
             last_space_probe: ctx.now(),
             clock: GroupClock::new(ctx.now(), S::State::HAS_DEADLINES),
+            readings: LoggedReadings::default(),
             clients: Clients::new(ctx.incarnation(), ctx.now()),
             blocking: BlockingRequests::new(),
             contact: self.guards_stale_reads.then(|| ContactTracker::new(ctx.now())),
@@ -547,6 +551,7 @@ impl<S: Service> Group<S> {
     /// Does a leader's periodic work. A group that spans the cluster follows the member list.
     fn run_periodic_leader_tasks(&mut self, ctx: &mut Ctx<'_, Replicated<S>>, spans_cluster: bool) {
         self.evaluator.on_heartbeat(self.applied);
+        self.readings.mark_unverified();
         self.last_write_by_client.retain(|_, index| *index > self.applied);
         if spans_cluster && ctx.cluster().version > 0 && self.raft.is_leader() {
             self.sync_with_member_list(ctx);
@@ -640,6 +645,7 @@ where
             last_full_disk_attempt: self.last_full_disk_attempt,
             last_space_probe: self.last_space_probe,
             clock: self.clock,
+            readings: self.readings,
             clients: self.clients.clone(),
             blocking: self.blocking.clone(),
             contact: self.contact.clone(),

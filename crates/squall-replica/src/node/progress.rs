@@ -28,6 +28,7 @@ impl<S: Service> Group<S> {
         self.update_memory_usage(ctx.now());
         self.schedule_garbage_collection(ctx);
         self.update_disk_space(ctx);
+        self.count_downtime(ctx);
         self.maybe_tick(ctx, options.raft.beat);
         if options.is_once {
             self.maybe_log_time(ctx);

@@ -19,6 +19,9 @@ impl<S: Service> Group<S> {
         options: &Options,
     ) {
         let (now, topics) = (ctx.now(), self.expected_topics(&message));
+        if message.is_request() {
+            self.count_downtime(ctx);
+        }
         match message {
             // Client requests, received directly or through another member.
             Message::Client(request)

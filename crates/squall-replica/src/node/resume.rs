@@ -38,12 +38,18 @@ impl PendingRestore {
 }
 
 impl<S: Service> Group<S> {
+    /// Returns whether this member has proposed the entry in the current term, or needs none.
+    pub(super) fn is_resume_proposed(&self) -> bool {
+        let is_current = |entry: EntryId| entry.term == self.raft.status().term;
+        self.restored.is_none_or(|restore| restore.proposed.is_some_and(is_current))
+    }
+
     /// Proposes the entry if this member leads and has yet to. Returns `false` if that fails, in
     /// which case no request may be served.
     pub(super) fn propose_resume(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> bool {
         let Some(restore) = self.restored else { return true };
-        let is_proposed = restore.proposed.is_some_and(|it| it.term == self.raft.status().term);
-        if is_proposed || !self.raft.is_leader() || ctx.cluster().level < RESUME_LEVEL {
+        if self.is_resume_proposed() || !self.raft.is_leader() || ctx.cluster().level < RESUME_LEVEL
+        {
             return true;
         }
         let proposed = self.propose_event(ctx, &Event::Resumed(ctx.wall() / 1_000)).ok();

@@ -57,6 +57,7 @@ impl<S: Service> Group<S> {
             return self.redirect_write(ctx, pending, &RejectReason::NotLeader(None), timeout);
         }
         let request = &pending.forward.request;
+        self.count_downtime_before(ctx, request);
         if self.evaluator.must_wait(extract_command::<S>(request, translated.as_ref())) {
             return self.queue_for_evaluation(ctx, pending, timeout);
         }

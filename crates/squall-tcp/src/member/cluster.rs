@@ -7,6 +7,7 @@ use squall_node::{Disk, DiskError, EventNo, FEATURE_LEVEL, Moment};
 
 use super::{FIRST_LINK, Runtime};
 use crate::channel::Channel;
+use crate::clocks::corrected_wall_ns;
 use crate::connection::Connection;
 use crate::frame::{ClusterNotice, Hello};
 use crate::handle::ClusterOverview;
@@ -95,9 +96,16 @@ impl Runtime<'_> {
             self.disk.store.put(LEVEL_CELL, &common.to_le_bytes()).ok();
             self.disk.unrecorded_write_at = Some(self.now());
         }
-        let names: Vec<_> = self.options.members.iter().map(|peer| peer.name.as_str()).collect();
-        self.driver.get_mut().reconfigure(&names, self.peers.list.to_cluster(common));
+        self.reconfigure_node();
         self.update_hellos();
+    }
+
+    /// Passes the member list, the common feature level and the members' clocks to the node.
+    pub(super) fn reconfigure_node(&mut self) {
+        let clocks = self.compare_clocks();
+        let cluster = self.peers.list.to_cluster(self.peers.levels.common, clocks);
+        let names: Vec<_> = self.options.members.iter().map(|peer| peer.name.as_str()).collect();
+        self.driver.get_mut().reconfigure(&names, cluster);
     }
 
     /// Records the levels in a member's notice. Only news from a hello is passed on, so that
@@ -189,7 +197,7 @@ impl Runtime<'_> {
         if self.has_started {
             self.time.events += 1;
             let (now, wall, lineage) =
-                (self.now(), wall_ns(), self.time.key.child(self.time.events));
+                (self.now(), corrected_wall_ns(wall_ns()), self.time.key.child(self.time.events));
             let moment = Moment { now, wall, event: EventNo(self.time.last_event), lineage };
             self.with_keepalive(|Self { driver, disk, effects, .. }| {
                 driver.get_mut().control(moment, request, &mut disk.store, effects);

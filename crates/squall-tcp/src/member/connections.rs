@@ -8,7 +8,7 @@ use mio::{Interest, Token};
 use squall_node::{ActorId, DriverInput, Duration, Instant, Outgoing, PeerHint, Sender};
 
 use super::protocol::{EncodedRequest, ParsedRequest};
-use super::{CLIENT_LISTENER, MEMBER_LISTENER, Runtime, is_failure};
+use super::{CLIENT_LISTENER, MEMBER_LISTENER, Runtime, SECOND_CLIENT_LISTENER, is_failure};
 use crate::client::{Client, ConnectionStage};
 use crate::connection::{Connection, ReadStatus};
 use crate::protocol::{DecodeStep, RequestReadiness};
@@ -44,24 +44,22 @@ pub(super) enum ConnectionRole {
 }
 
 impl Runtime<'_> {
-    /// Accepts all pending connections on the client or member listener.
-    pub(super) fn accept(&mut self, is_client: bool) {
+    /// Accepts all pending connections on one of the listeners.
+    pub(super) fn accept(&mut self, listener_token: Token) {
+        let is_client = listener_token != MEMBER_LISTENER;
         loop {
-            let listener =
-                if is_client { self.client_listener.as_ref() } else { Some(&self.member_listener) };
+            let listener = match listener_token {
+                CLIENT_LISTENER => self.client_listener.as_ref(),
+                SECOND_CLIENT_LISTENER => self.second_client_listener.as_ref(),
+                _ => Some(&self.member_listener),
+            };
             let Some(listener) = listener else { return };
             // A failure affects only this one connection.
             let (mut stream, from) = match listener.accept() {
                 Ok(found) => found,
                 Err(error) if error.kind() == io::ErrorKind::WouldBlock => return,
                 // No new event will report the pending connection, so retry in the next turn.
-                Err(_) => {
-                    return self.inbound.ready_listeners.push(if is_client {
-                        CLIENT_LISTENER
-                    } else {
-                        MEMBER_LISTENER
-                    });
-                }
+                Err(_) => return self.inbound.ready_listeners.push(listener_token),
             };
             let clients = self.inbound.by_actor.len();
             let (count, limit) = match is_client {
@@ -104,6 +102,11 @@ impl Runtime<'_> {
             let connection = Connection::with_tls(stream, tls);
             let role =
                 if is_client { self.register_client(token) } else { ConnectionRole::Unidentified };
+            if let (ConnectionRole::Client(client), SECOND_CLIENT_LISTENER) =
+                (&role, listener_token)
+            {
+                self.protocol.accepted_on_second_listener(client.actor);
+            }
             self.inbound
                 .connections
                 .insert(token, Box::new(InboundConnection { connection, role }));

@@ -9,6 +9,7 @@ use squall_node::liveness::{LOADING_FIELD, Liveness};
 use squall_node::{ActorId, Disk, Duration, Instant};
 
 use super::Runtime;
+use crate::clocks::ClockSample;
 use crate::frame::{self, Heartbeat};
 use crate::health::{ClusterHealth, DiskCondition, PeerReport};
 use crate::member_list::MembershipState;
@@ -80,6 +81,7 @@ impl Runtime<'_> {
 
         let member = from.index();
         self.directory.record_checkpoint(member, heartbeat.checkpoint);
+        self.record_peer_clocks(member, heartbeat.clocks);
         self.peers.heartbeats.received.insert(member, (self.now(), heartbeat));
     }
 
@@ -100,6 +102,7 @@ impl Runtime<'_> {
             published,
             is_stopping,
             is_loading,
+            clocks: Some(ClockSample::now()),
         }
     }
 

@@ -2,6 +2,7 @@
 
 mod announcements;
 mod callers;
+mod clocks;
 mod cluster;
 mod connections;
 mod direct;
@@ -38,6 +39,7 @@ use self::direct::AnyDriver;
 pub use self::open::Member;
 use self::protocol::{AnyProtocol, EncodedRequest};
 use self::reports::ReportedState;
+use crate::clocks::{KnownClocks, corrected_wall_ns};
 use crate::directory::DirectoryIdentity;
 use crate::handle::{HandleReceiver, Request, Status};
 use crate::links::Link;
@@ -51,8 +53,9 @@ use crate::syncer::Syncer;
 const WAKER: Token = Token(0);
 const MEMBER_LISTENER: Token = Token(1);
 const CLIENT_LISTENER: Token = Token(2);
+const SECOND_CLIENT_LISTENER: Token = Token(3);
 /// The first token for links to other members. Tokens for incoming connections follow them.
-const FIRST_LINK: usize = 3;
+const FIRST_LINK: usize = 4;
 
 /// Delay before logging which members a new group is still waiting for.
 const FOUNDING_LOG_DELAY: Duration = Duration::from_secs(3);
@@ -77,6 +80,7 @@ struct Runtime<'a> {
     member_listener: TcpListener,
     /// The client listener, or `None` if the door is closed.
     client_listener: Option<TcpListener>,
+    second_client_listener: Option<TcpListener>,
     /// When each log message was last emitted, for rate limiting.
     last_logged: SortedMap<String, Instant>,
     reported: ReportedState,
@@ -123,6 +127,7 @@ struct TimeState {
     last_event: u64,
     /// The hybrid logical clock, which timestamps events in causal order.
     clock: Hybrid,
+    machines: KnownClocks,
 }
 
 /// The inbound connections of clients and peers, and their backlog.
@@ -178,6 +183,7 @@ impl Runtime<'_> {
     fn run(mut self, stop: &AtomicBool) -> Result<(), ServeError> {
         let mut events = Events::with_capacity(1_024);
         self.reconfigure();
+        self.check_own_clocks();
         if self.directory.group != 0
             || !self.directory.is_replacement && !self.directory.is_in_grace_period
         {
@@ -193,6 +199,7 @@ impl Runtime<'_> {
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                 done => done?,
             }
+            self.check_own_clocks();
             let now = self.now();
             self.time.turn_started_at = now;
             self.peers.keepalive.begin_turn();
@@ -394,8 +401,7 @@ impl Runtime<'_> {
     fn handle_event(&mut self, token: Token) {
         match token {
             WAKER => {}
-            MEMBER_LISTENER => self.accept(false),
-            CLIENT_LISTENER => self.accept(true),
+            MEMBER_LISTENER | CLIENT_LISTENER | SECOND_CLIENT_LISTENER => self.accept(token),
             Token(at) if at < FIRST_LINK + self.peers.links.len() => {
                 let now = self.now();
                 let hint = self.peers.links[at - FIRST_LINK]
@@ -455,7 +461,7 @@ impl Runtime<'_> {
         }
         self.time.last_event = event;
         let lineage = self.time.key.child(self.time.events);
-        let moment = Moment { now, wall, event: EventNo(event), lineage };
+        let moment = Moment { now, wall: corrected_wall_ns(wall), event: EventNo(event), lineage };
         let before = self.effects.list.len();
         self.with_keepalive(|Self { driver, disk, effects, .. }| {
             driver.get_mut().step(moment, input, &mut disk.store, effects);

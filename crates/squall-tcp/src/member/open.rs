@@ -24,8 +24,9 @@ use super::protocol::{AnyProtocol, Sessions};
 use super::reports::ReportedState;
 use super::{
     CLIENT_LISTENER, Connections, DiskState, FIRST_LINK, MEMBER_LISTENER, Peers, Runtime,
-    TimeState, WAKER,
+    SECOND_CLIENT_LISTENER, TimeState, WAKER,
 };
+use crate::clocks::KnownClocks;
 use crate::connection::READ_BYTES;
 use crate::directory::{DirectoryIdentity, lock_directory};
 use crate::handle::{Handle, HandleReceiver};
@@ -60,6 +61,7 @@ struct Resources {
     waker: Arc<Waker>,
     member_listener: TcpListener,
     client_listener: Option<TcpListener>,
+    second_client_listener: Option<TcpListener>,
     handles: HandleReceiver,
     callers: Callers,
 }
@@ -130,6 +132,22 @@ impl<N: Node, D: Protocol<Message = N::Message>> Member<N, D> {
     /// Fails if there is no client listener or its address cannot be determined.
     pub fn clients_address(&self) -> io::Result<SocketAddr> {
         self.resources.client_listener.as_ref().ok_or(io::ErrorKind::AddrNotAvailable)?.local_addr()
+    }
+
+    /// Serves clients on a second listener, whose connections the protocol can
+    /// [tell apart](Protocol::accepted_on_second_listener).
+    ///
+    /// # Errors
+    /// Fails if the listener cannot be registered.
+    pub fn add_client_listener(&mut self, listener: std::net::TcpListener) -> io::Result<()> {
+        listener.set_nonblocking(true)?;
+        let mut listener = TcpListener::from_std(listener);
+        let registry = self.resources.poll.registry();
+        registry.register(&mut listener, SECOND_CLIENT_LISTENER, mio::Interest::READABLE)?;
+
+        let replaced = self.resources.second_client_listener.replace(listener);
+        assert!(replaced.is_none(), "a member has at most two client listeners");
+        Ok(())
     }
 
     /// Returns a handle through which other threads can control the running member.
@@ -204,6 +222,7 @@ impl Resources {
         Ok(Self {
             member_listener: listen(&poll, &options.members[options.me].address, MEMBER_LISTENER)?,
             client_listener: has_door.then(clients).transpose()?,
+            second_client_listener: None,
             handles: HandleReceiver::new(Arc::clone(&waker), Arc::clone(&mailbox), names.len()),
             callers: Callers::new(mailbox),
             options,
@@ -273,6 +292,7 @@ impl Resources {
             recorder: self.recorder,
             member_listener: self.member_listener,
             client_listener: self.client_listener,
+            second_client_listener: self.second_client_listener,
             handles: self.handles,
             callers: self.callers,
             directory: self.directory,
@@ -297,6 +317,7 @@ impl Resources {
             events: 0,
             last_event: 0,
             clock: Hybrid::default(),
+            machines: KnownClocks::default(),
         }
     }
 }

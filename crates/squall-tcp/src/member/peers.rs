@@ -200,6 +200,7 @@ impl Runtime<'_> {
             self.record_incarnations().map_err(|error| error.to_string())?;
         }
         self.record_feature_levels(from, &hello.notice, true);
+        self.record_peer_clocks(from, hello.notice.clocks);
         self.drop_peer_connections(from);
         self.peers.heartbeats.record_message(from, self.now());
         Ok(ConnectionRole::Member(ActorId(hello.from)))

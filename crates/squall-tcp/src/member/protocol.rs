@@ -42,6 +42,7 @@ pub(super) type AnnouncementEncoder<'a> = Box<dyn Fn(ActorId, &mut Vec<u8>) + 'a
 pub(super) trait AnyProtocol {
     /// Resets the state of a connection, when it opens and when it closes.
     fn reset(&mut self, client: ActorId);
+    fn accepted_on_second_listener(&mut self, client: ActorId);
     fn decode(&mut self, client: ActorId, bytes: &[u8]) -> DecodeStep<ParsedRequest>;
     fn on_request_numbered(&mut self, client: ActorId, number: u64);
     fn encode_response(
@@ -91,6 +92,10 @@ impl<D: Protocol> AnyProtocol for Sessions<'_, D> {
             Some(state) => *state = D::Client::default(),
             None => self.clients.resize_with(client.index() + 1, D::Client::default),
         }
+    }
+
+    fn accepted_on_second_listener(&mut self, client: ActorId) {
+        self.protocol.accepted_on_second_listener(&mut self.clients[client.index()]);
     }
 
     fn decode(&mut self, client: ActorId, bytes: &[u8]) -> DecodeStep<ParsedRequest> {

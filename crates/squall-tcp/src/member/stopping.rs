@@ -91,6 +91,7 @@ impl Runtime<'_> {
     /// Closes the listener, and each connection once its accepted requests are answered.
     fn refuse_new_requests(&mut self) {
         self.client_listener = None;
+        self.second_client_listener = None;
         for (token, inbound) in &mut self.inbound.connections {
             if let ConnectionRole::Client(client) = &mut inbound.role
                 && client.stage != ConnectionStage::Draining

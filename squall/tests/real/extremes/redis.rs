@@ -43,6 +43,8 @@ const FORMS: &[&str] = &[
     "cluster forget #",
     "cluster meet # #",
     "sq.level #",
+    "sq.stale #",
+    "client setname #",
     "publish # #",
     "subscribe #",
     "psubscribe #",

@@ -25,7 +25,6 @@ mod lists;
 mod stats;
 
 use std::sync::Arc;
-use std::time::SystemTime;
 
 use axum::Router;
 use axum::routing::{delete, get, post};
@@ -156,6 +155,5 @@ fn expect_job(answer: QueueResponse) -> Result<Box<Job>, Error> {
 
 /// Returns the time in milliseconds since the Unix epoch.
 fn now_ms() -> u64 {
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    now.map_or(0, |now| u64::try_from(now.as_millis()).unwrap_or(u64::MAX))
+    u64::try_from(squall_tcp::agreed_unix_time().as_millis()).unwrap_or(u64::MAX)
 }

@@ -140,6 +140,20 @@ impl Queue {
         }
     }
 
+    /// Extends every lease by the length of an outage, during which no worker could renew it.
+    pub(super) fn postpone_leases(&mut self, downtime_ms: u64) {
+        let ids: Vec<u64> = self.leases.iter().map(|(id, _)| *id).collect();
+        for id in ids {
+            let lease = self.leases.get_mut(&id).expect("the lease was just listed");
+            let is_scheduled = self.deadlines.remove(&(lease.due_ms, id)).is_some();
+            lease.due_ms = lease.due_ms.saturating_add(downtime_ms);
+            lease.until_ms = lease.until_ms.saturating_add(downtime_ms);
+            if is_scheduled {
+                self.deadlines.insert((lease.due_ms, id), ());
+            }
+        }
+    }
+
     /// Renews a lease.
     pub(super) fn renew_lease(
         &mut self,

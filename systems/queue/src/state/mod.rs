@@ -126,6 +126,7 @@ impl State for Queue {
     type View = Self;
 
     const KNOWS_OWNERS: bool = true;
+    const COUNTS_DOWNTIME: bool = true;
     const IS_COMPARABLE: bool = true;
 
     fn apply(&mut self, at: ApplyContext, command: &Command) -> Result<QueueResponse, Refusal> {
@@ -194,6 +195,11 @@ impl State for Queue {
     fn tick(&mut self, at: ApplyContext) {
         self.now_ms = at.time_ms;
         self.process_deadlines(at);
+    }
+
+    fn on_downtime(&mut self, at: ApplyContext, downtime_ms: u64) {
+        self.now_ms = at.time_ms;
+        self.postpone_leases(downtime_ms);
     }
 
     /// The original queue logged less than one entry per microsecond, so its tokens are all below

@@ -3,7 +3,7 @@
 mod load;
 mod requests;
 
-use std::net::{Ipv4Addr, SocketAddr};
+use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
@@ -15,7 +15,7 @@ use squall_tcp::{Handle, Options, ServeError};
 
 use self::requests::KeyRequest;
 pub use self::requests::SingleReplicaRequest;
-use squall_web::{Limits, start_api_with_public, start_tunnel};
+use squall_web::{AccessControl, Limits, ServerHandle, start_api_with_public, start_tunnel};
 
 use squall_cluster::Failure;
 use squall_cluster::listen;
@@ -49,9 +49,9 @@ pub const CLIENTS: ClientProfile = ClientProfile {
 
 /// Runs a member.
 fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
-    serve_redis(start, ready, &|options, knows, stop, ready| {
-        serve_with_auth(options, knows, stop, ready)
-    })
+    let member: ServeMember<'_> =
+        Box::new(|options, knows, stop, ready| serve_with_auth(options, knows, stop, ready));
+    serve_redis(start, ready, member)
 }
 
 /// Runs a member with a Redis listener, plus an HTTP listener if there is a second address. With
@@ -96,9 +96,27 @@ pub fn serve_redis(
 
 /// Runs a member with a Redis listener, given its options, password check and stop flag. The
 /// callback receives the member's handle and the listener's address.
-pub type ServeMember<'a> = &'a dyn Fn(
-    Options,
-    Option<Arc<PasswordCheck>>,
-    &AtomicBool,
-    &mut dyn FnMut(Handle, SocketAddr),
-) -> Result<(), ServeError>;
+pub type ServeMember<'a> = Box<
+    dyn FnOnce(
+            Options,
+            Option<Arc<PasswordCheck>>,
+            &AtomicBool,
+            &mut dyn FnMut(Handle, SocketAddr),
+        ) -> Result<(), ServeError>
+        + 'a,
+>;
+
+/// Returns the listener on which a member must serve the clients of `public`. With TLS, that is a
+/// new one on localhost, and the tunnel to it is returned as well.
+///
+/// # Errors
+/// Fails if the new listener or the tunnel cannot be opened.
+pub fn behind_tls(
+    public: TcpListener,
+    access: &AccessControl,
+) -> Result<(TcpListener, Option<ServerHandle>), Failure> {
+    let Some(tls) = access.tls.clone() else { return Ok((public, None)) };
+    let plain = listen((Ipv4Addr::LOCALHOST, 0).into()).map_err(serve_failure)?;
+    let tunnel = plain.local_addr().and_then(|inside| start_tunnel(public, tls, inside));
+    Ok((plain, Some(tunnel.map_err(|error| serve_failure(error.into()))?)))
+}

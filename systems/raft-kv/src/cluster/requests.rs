@@ -113,9 +113,9 @@ impl KeyRequest {
         let answer = match self {
             Self::Get { key } => client.call(&[b"GET", key.as_bytes()]),
             Self::Peek { key } => client
-                .call(&[b"READONLY"])
+                .call(&[b"SQ.STALE", b"ON"])
                 .and_then(|_| client.call(&[b"GET", key.as_bytes()]))
-                .and_then(|answer| client.call(&[b"READWRITE"]).map(|_| answer)),
+                .and_then(|answer| client.call(&[b"SQ.STALE", b"OFF"]).map(|_| answer)),
             Self::Set { key, value } => client.call(&[b"SET", key.as_bytes(), value.as_bytes()]),
         };
         let known = match answer {

@@ -4,7 +4,6 @@
 //! appends them to its arguments.
 
 use std::hash::{BuildHasher, Hasher, RandomState};
-use std::time::SystemTime;
 
 use super::{CommandSpec, Handler};
 use crate::message::Command;
@@ -74,8 +73,11 @@ fn random_seed() -> String {
 
 /// Returns the time in milliseconds since the Unix epoch.
 pub(crate) fn unix_ms() -> i64 {
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
-    now.map_or(0, |now| i64::try_from(now.as_millis()).unwrap_or(i64::MAX))
+    #[cfg(feature = "doors")]
+    let now = squall_tcp::agreed_unix_time();
+    #[cfg(not(feature = "doors"))]
+    let now = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
+    i64::try_from(now.as_millis()).unwrap_or(i64::MAX)
 }
 
 pub(crate) fn parse_integer(text: &[u8]) -> Result<i64, String> {

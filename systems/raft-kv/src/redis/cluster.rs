@@ -3,7 +3,7 @@
 use squall_tcp::DecodeStep;
 use squall_wire::resp::Reply;
 
-use super::{AdminCommand, Dialect, LEVELS_UNSUPPORTED};
+use super::{AdminCommand, Dialect, KeyScope, LEVELS_UNSUPPORTED};
 use crate::slots::slot;
 
 impl Dialect {
@@ -76,6 +76,13 @@ impl Dialect {
         if !is_alone {
             let text = format!("ERR wrong number of arguments for 'cluster|{what}' command");
             return self.reply_step(used, Reply::Error(&text));
+        }
+
+        // Only a cluster client asks for the layout.
+        let is_layout =
+            matches!(query, AdminCommand::Slots | AdminCommand::Shards | AdminCommand::Nodes);
+        if is_layout && self.scope == KeyScope::Unknown {
+            self.scope = KeyScope::Member;
         }
         self.admin_command = query;
         DecodeStep::Look { used }

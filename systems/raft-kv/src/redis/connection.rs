@@ -8,6 +8,8 @@ use super::{Dialect, PasswordCheck, command_info, scripts, subscribers};
 use crate::commands::arity_error;
 
 const UNSUPPORTED_SETTING: &str = "ERR CONFIG SET supports only notify-keyspace-events";
+/// Maximum length of a client's name. A longer one is refused.
+const NAME_BYTES_MAX: usize = 4 << 10;
 
 impl Dialect {
     /// Handles `CONFIG GET` for the memory limit, and for the persistence settings that
@@ -45,10 +47,13 @@ impl Dialect {
             ("info", _) => self.query_status(used, StatusQuery::Info),
             ("wait", [count, timeout]) => self.handle_wait(used, count, timeout),
             ("cluster", [_, rest @ ..]) => self.handle_cluster(used, &first, rest),
-            ("readonly" | "readwrite", []) => {
-                self.allows_stale_reads = name == "readonly";
+            // Libraries send `READONLY` by default, and it has no effect on a primary in Redis.
+            ("readonly" | "readwrite", []) => self.reply_step(used, Reply::Simple("OK")),
+            ("sq.stale", [_]) if first == "on" || first == "off" => {
+                self.allows_stale_reads = first == "on";
                 self.reply_step(used, Reply::Simple("OK"))
             }
+            ("sq.stale", _) => self.reply_step(used, Reply::Error("ERR expected ON or OFF")),
             ("sq.level", [] | [_]) => self.handle_consistency_level(used, lower_arg(0).as_deref()),
             ("asking", []) if self.is_in_cluster => self.reply_step(used, Reply::Simple("OK")),
             ("hello", _) => self.handle_hello((used, knows), args),
@@ -61,7 +66,8 @@ impl Dialect {
             },
             ("reset", []) => {
                 let pipeline = std::mem::take(&mut self.pipeline);
-                *self = Self { is_in_cluster: self.is_in_cluster, pipeline, ..Self::default() };
+                let Self { is_in_cluster, scope, .. } = *self;
+                *self = Self { is_in_cluster, scope, pipeline, ..Self::default() };
                 self.reply_step(used, Reply::Simple("RESET"))
             }
             ("script", [_, rest @ ..]) => DecodeStep::Say {
@@ -75,10 +81,10 @@ impl Dialect {
             ("ping" | "echo" | "auth" | "reset" | "sq.level" | "script" | "time" | "wait", _) => {
                 self.reply_step(used, Reply::Error(&arity_error(name)))
             }
-            ("client", _) if ["setinfo", "setname"].contains(&&*first) => {
-                self.reply_step(used, Reply::Simple("OK"))
+            ("client", _) if first == "setinfo" => self.reply_step(used, Reply::Simple("OK")),
+            ("client", [_, rest @ ..]) if first == "setname" || first == "getname" => {
+                self.handle_client_name(used, &first, rest)
             }
-            ("client", _) if first == "getname" => self.reply_step(used, Reply::Null),
             ("command", _) => DecodeStep::Say {
                 used,
                 bytes: command_info::command_info_reply(args, self.is_resp3),
@@ -97,6 +103,22 @@ impl Dialect {
                 DecodeStep::Close { bytes }
             }
             _ => self.reply_step(used, Reply::Error(&unknown_command_error(parts))),
+        }
+    }
+
+    /// Handles `CLIENT SETNAME` and `CLIENT GETNAME`.
+    fn handle_client_name<M>(&mut self, used: usize, what: &str, args: &[&[u8]]) -> DecodeStep<M> {
+        match (what, args) {
+            ("getname", []) if self.name.is_empty() => self.reply_step(used, Reply::Null),
+            ("getname", []) => self.reply_step(used, Reply::Bulk(&self.name)),
+            ("setname", [name]) => match check_client_name(name) {
+                Ok(()) => {
+                    self.name = name.to_vec();
+                    self.reply_step(used, Reply::Simple("OK"))
+                }
+                Err(text) => self.reply_step(used, Reply::Error(text)),
+            },
+            _ => self.reply_step(used, Reply::Error(&arity_error(&format!("client|{what}")))),
         }
     }
 
@@ -123,6 +145,7 @@ impl Dialect {
             }
         };
         let mut is_known = self.is_authenticated;
+        let mut new_name = None;
         let mut options = args.get(1..).unwrap_or_default();
         while let [option, rest @ ..] = options {
             options = match (option.to_ascii_lowercase().as_slice(), rest) {
@@ -133,7 +156,13 @@ impl Dialect {
                     is_known = true;
                     rest
                 }
-                (b"setname", [_, rest @ ..]) => rest,
+                (b"setname", [name, rest @ ..]) => {
+                    if let Err(text) = check_client_name(name) {
+                        return self.reply_step(used, Reply::Error(text));
+                    }
+                    new_name = Some(name);
+                    rest
+                }
                 _ => {
                     let option = String::from_utf8_lossy(&option[..option.len().min(40)]);
                     let text = format!("ERR Syntax error in HELLO option '{option}'");
@@ -147,6 +176,9 @@ impl Dialect {
             return self.reply_step(used, Reply::Error(text));
         }
         (self.is_resp3, self.is_authenticated) = (is_resp3, is_known);
+        if let Some(name) = new_name {
+            self.name = name.to_vec();
+        }
         let mut bytes = Vec::new();
         let mut write = |reply: Reply<'_>| write_reply(&mut bytes, reply, self.is_resp3);
         write(Reply::Map(7));
@@ -177,6 +209,16 @@ fn unknown_command_error(parts: &[&[u8]]) -> String {
     let mut text = format!("ERR unknown command {}, with args beginning with: ", quoted(&parts[0]));
     parts[1..].iter().take(4).for_each(|part| text.extend([&quoted(part), " "]));
     text
+}
+
+fn check_client_name(name: &[u8]) -> Result<(), &'static str> {
+    if name.len() > NAME_BYTES_MAX {
+        return Err("ERR Client names are limited to 4 KiB.");
+    }
+    if !name.iter().all(u8::is_ascii_graphic) {
+        return Err("ERR Client names cannot contain spaces, newlines or special characters.");
+    }
+    Ok(())
 }
 
 /// Checks the credentials of the only user, `default`. If `knows` is `None`, any password is

@@ -30,7 +30,7 @@ pub(crate) use scripts::{
     COMMANDS as SCRIPT_COMMANDS, Script, replace_lock_scripts, translate_for_script, write_result,
 };
 pub(crate) use subscribers::{Subscribers, receiver_count};
-use subscriptions::Subscriptions;
+use subscriptions::{Subscriptions, subscribes_to_notifications};
 use transaction::{Session, TransactionStep};
 
 /// Per-connection state: the negotiated options and the partially received request.
@@ -39,6 +39,9 @@ pub struct Dialect {
     is_resp3: bool,
     /// Whether the member belongs to a cluster, which enables the `CLUSTER` commands.
     is_in_cluster: bool,
+    scope: KeyScope,
+    /// The name from `CLIENT SETNAME`, or empty.
+    name: Vec<u8>,
     /// The selected database.
     database: u8,
     admin_command: AdminCommand,
@@ -54,6 +57,19 @@ pub struct Dialect {
     transaction: Session,
     pipeline: Pipeline,
     partial: ParseState,
+}
+
+/// The keys that `KEYS`, `SCAN`, `DBSIZE` and keyspace notifications cover on a connection to a
+/// member of a cluster.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum KeyScope {
+    /// The keys that this member leads. A cluster client combines the answers of all members.
+    #[default]
+    Member,
+    /// All keys, which a plain client expects.
+    Store,
+    /// The port serves both kinds of client, and this one has not asked for the cluster's layout.
+    Unknown,
 }
 
 /// An administrative command that is handled from the member's status.
@@ -81,14 +97,27 @@ pub enum AdminCommand {
 /// The error that a single-group member returns when a client chooses a consistency level.
 pub(crate) const LEVELS_UNSUPPORTED: &str = "consistency levels require `squall run store`";
 
+/// The error for a subscription to keyspace notifications if the [scope](KeyScope) is unknown.
+const AMBIGUOUS_SUBSCRIPTION: &str = "ERR keyspace notifications could cover the whole store or \
+                                      only this member: start the members with --cluster-port";
+
 /// Commands allowed before authentication. The last two are the start of an HTTP request.
 const PRE_AUTH_COMMANDS: [&str; 6] = ["auth", "hello", "reset", "quit", "post", "host:"];
 
 impl Dialect {
     /// Marks the member as part of a cluster, whose door handles the commands in
-    /// [`admin_command`](Self::admin_command).
-    pub const fn join_cluster(&mut self) {
-        self.is_in_cluster = true;
+    /// [`admin_command`](Self::admin_command). Only the first call has an effect.
+    pub const fn join_cluster(&mut self, scope: KeyScope) {
+        if !self.is_in_cluster {
+            self.is_in_cluster = true;
+            self.scope = scope;
+        }
+    }
+
+    /// Returns the keys that commands on all keys cover.
+    #[must_use]
+    pub const fn scope(&self) -> KeyScope {
+        self.scope
     }
 
     /// Returns the client's most recent administrative command.
@@ -214,6 +243,9 @@ impl Dialect {
                 };
             }
             None => {}
+        }
+        if self.scope == KeyScope::Unknown && subscribes_to_notifications(&name, args) {
+            return self.reply_step(used, Reply::Error(AMBIGUOUS_SUBSCRIPTION));
         }
         if let Some(bytes) = self.subscriptions.handle_command(&name, args, self.is_resp3) {
             return DecodeStep::Say { used, bytes };

@@ -1,7 +1,7 @@
 //! Translation of `EVAL`, `EVALSHA` and `SCRIPT`, and of the commands that scripts call.
 
 use std::borrow::Cow;
-use std::time::{Duration, SystemTime};
+use std::time::Duration;
 
 use squall_node::Refusal;
 use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
@@ -225,7 +225,7 @@ fn compile(source: Vec<u8>) -> script::Outcome {
 
 /// Returns the reply to `TIME`.
 pub(super) fn time_reply() -> Vec<u8> {
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let now = squall_tcp::agreed_unix_time();
     let mut out = Vec::new();
     write_reply(&mut out, Reply::Array(2), false);
     for part in [now.as_secs(), now.subsec_micros().into()] {

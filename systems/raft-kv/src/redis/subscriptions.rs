@@ -150,6 +150,12 @@ impl Subscriptions {
     }
 }
 
+/// Returns whether a command subscribes to a channel or pattern for keyspace notifications.
+pub(super) fn subscribes_to_notifications(name: &str, args: &[&[u8]]) -> bool {
+    matches!(name, "subscribe" | "psubscribe")
+        && args.iter().any(|channel| channel.starts_with(b"__key"))
+}
+
 /// Writes the first `parts` of a push message, which the caller completes with `more` elements.
 fn write_push_header(out: &mut Vec<u8>, parts: &[&[u8]], more: usize, is_resp3: bool) {
     let kind = if is_resp3 { '>' } else { '*' };

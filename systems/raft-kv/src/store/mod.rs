@@ -167,6 +167,7 @@ impl State for Store {
     type View = Self;
 
     const HAS_DEADLINES: bool = true;
+    const COUNTS_DOWNTIME: bool = true;
     const READS_ON_TIME: bool = true;
     const WAKES_QUERIES_AT_ONCE: bool = true;
     const IS_COMPARABLE: bool = true;

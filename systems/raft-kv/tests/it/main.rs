@@ -1,6 +1,7 @@
 //! Tests of `raft-kv` that need no sockets.
 
 mod collections;
+mod downtime;
 mod fast_paths;
 mod keys;
 mod member;

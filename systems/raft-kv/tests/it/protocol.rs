@@ -43,6 +43,21 @@ fn a_connection_pauses_while_a_mebibyte_of_its_scripts_is_unanswered() {
 }
 
 #[test]
+fn getname_returns_the_name_that_was_set() {
+    assert_replies(&[
+        ("CLIENT GETNAME", "$-1"),
+        ("CLIENT SETNAME worker-1", "+OK"),
+        ("CLIENT SETNAME caf\u{e9}", "-ERR Client names cannot contain spaces"),
+        ("CLIENT SETNAME", "-ERR wrong number of arguments for 'client|setname'"),
+        ("CLIENT GETNAME", "$8\r\nworker-1"),
+        ("HELLO 2 SETNAME web", "*14"),
+        ("CLIENT GETNAME", "$3\r\nweb"),
+        ("RESET", "+RESET"),
+        ("CLIENT GETNAME", "$-1"),
+    ]);
+}
+
+#[test]
 fn auth_fails_if_no_password_is_configured() {
     assert_replies(&[
         ("AUTH secret", "-ERR AUTH <password> called without any password configured"),

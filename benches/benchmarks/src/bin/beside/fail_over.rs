@@ -1,5 +1,6 @@
 //! Measures failover by killing a leader while a client writes to its keys.
 
+use std::net::SocketAddr;
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -37,7 +38,7 @@ fn kill_leader_and_measure(cluster: &mut Cluster, round: usize) -> (f64, usize) 
     let at = cluster
         .servers
         .iter()
-        .position(|it| it.address == leader)
+        .position(|server| node_id(server.address) == node_id(leader))
         .expect("the leader is one of the servers");
     let other = cluster.servers[(at + 1) % cluster.servers.len()].address;
     let count = AtomicUsize::new(0);
@@ -72,4 +73,9 @@ fn kill_leader_and_measure(cluster: &mut Cluster, round: usize) -> (f64, usize) 
     cluster.restart(at);
     cluster.wait_until_stable();
     (ms, lost)
+}
+
+/// Identifies a server, which may tell cluster clients another port than the one it was given.
+fn node_id(server: SocketAddr) -> Option<RedisReply> {
+    send_command(server, &[b"CLUSTER", b"MYID"])
 }
