@@ -87,9 +87,18 @@ pub(crate) enum Event {
     /// The earlier entries come from a backup, so their clients and members no longer exist.
     Restored,
     /// The wall clock of a restored group's first leader, in microseconds since the Unix epoch.
-    Resumed(u64),
+    Resumed(u64, IdPolicy),
     /// The leader's readings of the clocks that run while the group clock is stopped.
     Clocks(Vec<ClockReading>),
+}
+
+/// How a restored state numbers new items.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum IdPolicy {
+    /// It continues from the backup, as members below feature level 5 do.
+    Continue,
+    /// It skips the IDs that the original group may have issued.
+    Skip,
 }
 
 /// Clients that have disconnected from a member.
@@ -123,6 +132,8 @@ const RESTORED: u8 = 5;
 /// Precedes a complete record that members at feature level 0 must not apply.
 const GUARDED: u8 = 6;
 const RESUMED: u8 = 7;
+/// Ends a [`RESUMED`] record with [`IdPolicy::Skip`]. Members below feature level 5 reject it.
+const SKIPS_IDS: u8 = 1;
 const CLOCKS: u8 = 9;
 /// The start of a batch, which members below [`BATCH_LEVEL`] reject. Each record follows with its
 /// length.
@@ -212,6 +223,18 @@ impl Departure {
     }
 }
 
+impl IdPolicy {
+    fn decode(from: &mut Reader<'_>) -> Result<Self, WireError> {
+        if from.rest().is_empty() {
+            return Ok(Self::Continue);
+        }
+        match from.u8()? {
+            SKIPS_IDS => Ok(Self::Skip),
+            _ => Err(WireError::Malformed("the entry was written by a newer version".into())),
+        }
+    }
+}
+
 impl Event {
     /// Returns the entry for this event at `time_ms` on the group clock.
     pub(crate) fn encode(&self, time_ms: u64) -> Vec<u8> {
@@ -221,7 +244,7 @@ impl Event {
             Self::Departure(_) => DEPARTURE,
             Self::MemberList(..) => MEMBER_LIST,
             Self::Restored => RESTORED,
-            Self::Resumed(_) => RESUMED,
+            Self::Resumed(..) => RESUMED,
             Self::Clocks(_) => CLOCKS,
         });
         put_u64(&mut out, time_ms);
@@ -232,7 +255,12 @@ impl Event {
                 put_u64(&mut out, *version);
                 put_bytes(&mut out, list);
             }
-            Self::Resumed(unix_us) => put_u64(&mut out, *unix_us),
+            Self::Resumed(unix_us, ids) => {
+                put_u64(&mut out, *unix_us);
+                if *ids == IdPolicy::Skip {
+                    out.push(SKIPS_IDS);
+                }
+            }
             Self::Clocks(readings) => {
                 put_u64(&mut out, readings.len() as u64);
                 readings.iter().for_each(|reading| reading.encode(&mut out));
@@ -296,7 +324,7 @@ impl<'e> Record<'e> {
             DEPARTURE => Event::Departure(Departure::decode(&mut from)?),
             MEMBER_LIST => Event::MemberList(from.u64()?, from.bytes()?.to_vec()),
             RESTORED => Event::Restored,
-            RESUMED => Event::Resumed(from.u64()?),
+            RESUMED => Event::Resumed(from.u64()?, IdPolicy::decode(&mut from)?),
             CLOCKS => {
                 let readings = (0..from.u64()?).map(|_| ClockReading::decode(&mut from));
                 Event::Clocks(readings.collect::<Result<_, _>>()?)

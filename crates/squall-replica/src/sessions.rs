@@ -13,7 +13,7 @@ use crate::large_responses::{LargeResponse, LargeResponses, large_size, released
 use crate::presence::ClientPresence;
 use crate::recent::RecentClients;
 use crate::record::{
-    CommandRecord, Departure, Event, Origin, Record, RequestMode, decode_records,
+    CommandRecord, Departure, Event, IdPolicy, Origin, Record, RequestMode, decode_records,
     put_named_message, read_named_message,
 };
 use crate::state::{ApplyContext, Owner, SnapshotSource, State};
@@ -225,7 +225,7 @@ impl<S: State> Sessions<S> {
                 (self.clients, self.blocking) = (RecentClients::new(), RecentClients::new());
                 self.member_list = (0, Vec::new());
             }
-            Event::Resumed(unix_us) => {
+            Event::Resumed(unix_us, ids) => {
                 // Only the wall clock can measure the time since the backup. Logs from before
                 // feature level 5 have no readings, and must apply as they did.
                 if !self.clock_offsets.is_empty() {
@@ -234,6 +234,9 @@ impl<S: State> Sessions<S> {
                 }
                 let at = ApplyContext { time_ms: self.time_ms, ..at };
                 self.state.on_backup_restored(at, *unix_us);
+                if *ids == IdPolicy::Skip {
+                    self.state.skip_issued_ids(*unix_us);
+                }
             }
             Event::Clocks(readings) => self.count_downtime(at.index, readings),
         }

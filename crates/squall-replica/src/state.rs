@@ -274,6 +274,11 @@ pub trait State: Sized {
     /// still since the backup, and the original group may have used any later log index.
     fn on_backup_restored(&mut self, _at: ApplyContext, _unix_us: u64) {}
 
+    /// Called after [`State::on_backup_restored`], with the same time, if all members have
+    /// [feature level](squall_node::FEATURE_LEVEL) 5. A state that numbers its items must skip the
+    /// numbers that the original group may have issued since the backup.
+    fn skip_issued_ids(&mut self, _unix_us: u64) {}
+
     /// Called when a client that sent commands has disconnected, or its member has been silent for
     /// too long. It may be called twice for one client, and not at all for single-request clients
     /// such as those of HTTP.

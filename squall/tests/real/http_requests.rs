@@ -63,7 +63,7 @@ pub(crate) fn exchange_frames(address: SocketAddr, frames: &[&str], last: &str) 
     heard
 }
 
-fn start_single_member(system: &'static str, probe: &str) -> (Cluster, SocketAddr) {
+pub(crate) fn start_single_member(system: &'static str, probe: &str) -> (Cluster, SocketAddr) {
     let mut cluster = Cluster::for_system(system, 1);
     cluster.start(0, "");
     let address = cluster.addresses()[0];

@@ -85,6 +85,7 @@ mod proxy;
 mod python_threads;
 mod queue;
 mod queue_members;
+mod queue_safety;
 mod queue_signals;
 mod real_threads;
 mod relocated;

@@ -8,11 +8,13 @@ use squall_node::Ctx;
 use squall_raft::{EntryId, Index, Raft};
 
 use super::{Group, Replicated};
-use crate::record::{Event, restore_marker_entry};
+use crate::record::{Event, IdPolicy, restore_marker_entry};
 use crate::service::Service;
 
 /// The feature level at which members can read the entry.
 const RESUME_LEVEL: u32 = 2;
+/// The feature level at which members can read [`IdPolicy::Skip`].
+const SKIP_IDS_LEVEL: u32 = 5;
 
 /// A restore that no later command has followed yet.
 #[derive(Clone, Copy, Debug)]
@@ -52,7 +54,9 @@ impl<S: Service> Group<S> {
         {
             return true;
         }
-        let proposed = self.propose_event(ctx, &Event::Resumed(ctx.wall() / 1_000)).ok();
+        let ids =
+            if ctx.cluster().level < SKIP_IDS_LEVEL { IdPolicy::Continue } else { IdPolicy::Skip };
+        let proposed = self.propose_event(ctx, &Event::Resumed(ctx.wall() / 1_000, ids)).ok();
         self.restored = Some(PendingRestore { proposed, ..restore });
         proposed.is_some()
     }

@@ -115,9 +115,9 @@ impl Queue {
 
 /// Estimated memory of a job, a key or a tube, apart from its body: the entry and its indexes.
 const ENTRY_BYTES: usize = 256;
-/// Maximum first token after a restore, which is a time in the year 2183. Even with a wrong clock,
-/// tokens thus stay below 2^53, where JSON numbers are exact.
-const RESUMED_TOKEN_MAX: u64 = 3 << 51;
+/// Maximum first token or id after a restore, which is a time in the year 2183. Even with a wrong
+/// clock, both thus stay below 2^53, where JSON numbers are exact.
+const RESUMED_NUMBER_MAX: u64 = 3 << 51;
 
 impl State for Queue {
     type Command = Command;
@@ -205,8 +205,14 @@ impl State for Queue {
     /// The original queue logged less than one entry per microsecond, so its tokens are all below
     /// the current time.
     fn on_backup_restored(&mut self, at: ApplyContext, unix_us: u64) {
-        let offset = unix_us.min(RESUMED_TOKEN_MAX).saturating_sub(at.index.0);
+        let offset = unix_us.min(RESUMED_NUMBER_MAX).saturating_sub(at.index.0);
         self.token_offset = self.token_offset.max(offset);
+    }
+
+    /// The original queue accepted less than one job per microsecond, so its ids are all below the
+    /// current time.
+    fn skip_issued_ids(&mut self, unix_us: u64) {
+        self.last_id = self.last_id.max(unix_us.min(RESUMED_NUMBER_MAX));
     }
 
     fn left(&mut self, at: ApplyContext, who: &Owner) {

@@ -80,6 +80,26 @@ fn tokens_after_a_restore_exceed_the_time_and_stay_exact_in_json() {
     }
 }
 
+#[test]
+fn ids_after_a_restore_exceed_the_time_and_stay_exact_in_json() {
+    for unix_us in [1_800_000_000_000_000, u64::MAX] {
+        let mut clock = TestQueue::default();
+        let at = clock.next_apply_context();
+        // The entry of an earlier release does no more than this, and must number jobs as it did.
+        clock.queue.on_backup_restored(at, unix_us);
+        assert_eq!(clock.put(put_request("x")), 1);
+
+        clock.queue.skip_issued_ids(unix_us);
+        clock.queue.skip_issued_ids(5);
+        let ids: Vec<_> = (0..100).map(|_| clock.put(put_request("x"))).collect();
+        clock.queue = snapshot_round_trip(&clock.queue);
+        for id in ids {
+            assert!((1_800_000_000_000_000..1 << 53).contains(&id), "{id}");
+            assert!(clock.job(id).is_some());
+        }
+    }
+}
+
 /// Counts the jobs in each status by looking them up one by one.
 fn count_by_status(clock: &TestQueue) -> BTreeMap<Status, u64> {
     let mut counts = BTreeMap::new();

@@ -1,0 +1,43 @@
+//! Requests that must not make the queue run a task early, twice at once, or under another's ID.
+
+use std::net::SocketAddr;
+
+use serde_json::{Value, json};
+
+use crate::http_requests::{send, start_single_member, wait_until_ready};
+
+fn post(queue: SocketAddr, path: &str, body: &Value) -> (u16, Value) {
+    send(queue, &format!("POST {path} {body}"), "").unwrap()
+}
+
+/// Adds a task, and returns its ID.
+fn add_task(queue: SocketAddr) -> String {
+    let task = json!({ "type": "a", "payload": 1, "maxRetries": 9 });
+    post(queue, "/task", &task).1["taskId"].as_str().unwrap().to_owned()
+}
+
+#[test]
+fn a_restored_queue_does_not_reuse_task_ids() {
+    let (mut cluster, queue) = start_single_member("queue", "/stats");
+    let saved = add_task(queue);
+    cluster.shell.run(&format!("backup saved --at {}", cluster.members[0].peers)).assert_code(0);
+    let mut issued = vec![saved.clone(), add_task(queue)];
+
+    // The second restore of the same backup must also avoid the IDs of the first.
+    for data in ["first", "second"] {
+        cluster.kill(0);
+        cluster.shell.run(&format!("restore saved --data {data} --members n0")).assert_code(0);
+        cluster.start(0, &format!("--data {data}"));
+        wait_until_ready(queue, "/stats");
+        let id = add_task(queue);
+        assert!(!issued.contains(&id), "{id}");
+        issued.push(id);
+    }
+
+    // Replaying the log assigns the same IDs again.
+    cluster.kill(0);
+    cluster.start(0, "--data second");
+    wait_until_ready(queue, "/stats");
+    let status = |id: &String| send(queue, &format!("GET /task/{id}"), "").unwrap().0;
+    assert_eq!(issued.iter().map(status).collect::<Vec<_>>(), [200, 404, 404, 200]);
+}
