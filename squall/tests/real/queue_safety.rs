@@ -41,3 +41,38 @@ fn a_restored_queue_does_not_reuse_task_ids() {
     let status = |id: &String| send(queue, &format!("GET /task/{id}"), "").unwrap().0;
     assert_eq!(issued.iter().map(status).collect::<Vec<_>>(), [200, 404, 404, 200]);
 }
+
+/// Waits for a task, and returns its lease.
+fn take_task(queue: SocketAddr, worker: &str, lease_ms: u64) -> Value {
+    let wanted = json!({ "workerId": worker, "leaseMs": lease_ms, "waitMs": 20_000 });
+    let (status, mut task) = post(queue, "/dequeue", &wanted);
+    assert_eq!(status, 200);
+    task["lease"].take()
+}
+
+#[test]
+fn a_worker_whose_lease_has_expired_cannot_end_the_next_attempt() {
+    let (_cluster, queue) = start_single_member("queue", "/stats");
+    let id = add_task(queue);
+    let expired = take_task(queue, "slow", 1);
+    take_task(queue, "current", 600_000);
+
+    for verb in ["heartbeat", "fail", "complete"] {
+        for report in [json!({}), json!({ "workerId": "slow" }), json!({ "lease": expired })] {
+            assert_eq!(post(queue, &format!("/{verb}/{id}"), &report).0, 409, "{verb} {report}");
+        }
+    }
+    assert_eq!(post(queue, &format!("/complete/{id}"), &json!({ "workerId": "current" })).0, 200);
+}
+
+#[test]
+fn a_report_needs_no_lease_while_none_has_expired() {
+    let (_cluster, queue) = start_single_member("queue", "/stats");
+    let id = add_task(queue);
+    for outcome in ["fail", "complete"] {
+        take_task(queue, "w", 600_000);
+        for verb in ["heartbeat", outcome] {
+            assert_eq!(post(queue, &format!("/{verb}/{id}"), &json!({})).0, 200, "{verb}");
+        }
+    }
+}

@@ -177,7 +177,7 @@ pub enum LeaseHolder {
     /// Any caller that presents this token.
     Token(u64),
     /// The current holder, whoever it is. This gives no protection against a worker whose lease has
-    /// expired.
+    /// expired. It occurs in the logs of earlier releases.
     Anyone,
 }
 

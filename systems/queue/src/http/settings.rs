@@ -5,8 +5,8 @@
 pub struct Settings {
     /// `LEASE_MS`: lease duration, unless the worker requests a different one.
     pub lease_ms: u64,
-    /// `REQUIRE_LEASE`: whether a worker must present its lease to complete or fail a task. Without
-    /// this, a worker whose lease has expired can end another worker's attempt.
+    /// `REQUIRE_LEASE`: whether every report needs a lease, even if only one worker can have sent
+    /// it.
     pub requires_lease: bool,
     /// `MAX_PENDING`: number of waiting tasks at which new tasks are refused.
     pub waiting_max: u64,

@@ -18,7 +18,7 @@ use super::{
     unexpected_response,
 };
 use crate::service::ServiceMessage;
-use crate::{Command, LeaseHolder, Query, QueueResponse, Reserve, Retry, Status};
+use crate::{Command, Job, LeaseHolder, Query, QueueResponse, Reason, Reserve, Retry, Status};
 
 /// Maximum lease duration (one day).
 pub(super) const LEASE_MS_MAX: u64 = 24 * 60 * 60 * 1_000;
@@ -110,16 +110,18 @@ pub(super) struct WorkerReport {
     lease: Value,
     #[serde(default, alias = "leaseToken", alias = "lease_token")]
     token: Value,
-    /// Accepted because workers often send it, but ignored: the lease identifies them.
-    #[serde(default, rename = "workerId", alias = "worker_id")]
-    _worker_id: Value,
+    /// Identifies the worker if the report has no lease.
+    #[serde(default, rename = "workerId", alias = "worker_id", alias = "worker-id")]
+    #[serde(alias = "workerID")]
+    worker_id: Value,
     result: Option<Box<RawValue>>,
     #[serde(default)]
     error: Value,
 }
 
 impl WorkerReport {
-    fn lease_holder(&self, shop: &AppState) -> Result<LeaseHolder, Error> {
+    /// Returns the lease on job `id` that the report refers to.
+    async fn lease_holder(&self, shop: &AppState, id: u64) -> Result<LeaseHolder, Error> {
         let lease = if self.lease.is_null() { &self.token } else { &self.lease };
         let token = lease.get("token").unwrap_or(lease);
         match WholeNumber::from_json(token) {
@@ -128,7 +130,30 @@ impl WorkerReport {
             None if shop.settings.requires_lease => {
                 Err(Error::new(StatusCode::PRECONDITION_REQUIRED, "Lease required"))
             }
-            None => Ok(LeaseHolder::Anyone),
+            None => {
+                // The command carries the token, so it fails if the lease changes hands meanwhile.
+                let job = shop.query(Query::Job { id }).await.map_err(refusal_to_error)?;
+                self.infer_token(&*expect_job(job)?).map(LeaseHolder::Token)
+            }
+        }
+    }
+
+    /// Returns the token of a job's latest lease, unless this report may be from an earlier one.
+    fn infer_token(&self, job: &Job) -> Result<u64, Error> {
+        if job.counts.reserves <= 1 {
+            return Ok(job.token);
+        }
+
+        let name = self.worker_id.as_str().filter(|name| !name.is_empty());
+        match name.filter(|_| !job.worker.is_empty()) {
+            Some(name) if name == job.worker => Ok(job.token),
+            Some(_) => Err(refusal_to_error(Reason::Stale.into())),
+            // No lease has expired, so every earlier worker has ended its own attempt.
+            None if job.counts.timeouts == 0 => Ok(job.token),
+            None => Err(Error::new(StatusCode::CONFLICT, "Lease required").with_field(
+                "detail",
+                "an earlier lease on this task has expired, so send the lease from /dequeue",
+            )),
         }
     }
 }
@@ -138,7 +163,8 @@ pub(super) async fn handle_heartbeat(
     Path(id): Path<String>,
     Json(report): Json<WorkerReport>,
 ) -> Result<Json<Value>, Error> {
-    let touch = Command::Touch { id: parse_task_id(&id)?, by: report.lease_holder(&shop)? };
+    let id = parse_task_id(&id)?;
+    let touch = Command::Touch { id, by: report.lease_holder(&shop, id).await? };
     match shop.execute(touch).await.map_err(refusal_to_error)? {
         QueueResponse::Touched { lease_ms } => {
             Ok(Json(json!({ "expiresAt": now_ms().saturating_add(lease_ms) })))
@@ -152,7 +178,8 @@ pub(super) async fn complete_task(
     Path(id): Path<String>,
     Json(report): Json<WorkerReport>,
 ) -> Result<Json<Value>, Error> {
-    let (number, by) = (parse_task_id(&id)?, report.lease_holder(&shop)?);
+    let number = parse_task_id(&id)?;
+    let by = report.lease_holder(&shop, number).await?;
     let result = report.result.as_ref().map_or("null", |result| result.get()).as_bytes().into();
     shop.complete(number, by, result).await?;
     Ok(Json(json!({ "taskId": id, "status": task::status_name(Status::Completed) })))
@@ -163,7 +190,8 @@ pub(super) async fn fail_task(
     Path(id): Path<String>,
     Json(report): Json<WorkerReport>,
 ) -> Result<Json<Value>, Error> {
-    let (id, by) = (parse_task_id(&id)?, report.lease_holder(&shop)?);
+    let id = parse_task_id(&id)?;
+    let by = report.lease_holder(&shop, id).await?;
     let error = match report.error {
         Value::String(text) => text,
         Value::Null => String::new(),
