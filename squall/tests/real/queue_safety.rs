@@ -76,3 +76,46 @@ fn a_report_needs_no_lease_while_none_has_expired() {
         }
     }
 }
+
+#[test]
+fn a_schedule_that_cannot_be_honored_is_refused() {
+    let (_cluster, queue) = start_single_member("queue", "/stats");
+    let add = |name: &str, value: Value| {
+        post(queue, "/task", &json!({ "type": "a", "payload": { "delay": 5 }, name: value }))
+    };
+
+    let names = "delay delayMs delay_seconds DELAY dealy runAt run_at runat startTime executeAfter \
+                 executeat exectueAt scheduledFor notBefore eta countdown cron publishAt dueDate";
+    for name in names.split(' ') {
+        let (status, body) = add(name, json!(60));
+        assert_eq!(status, 400, "{name}");
+        assert!(body["error"].as_str().unwrap().contains(name), "{body}");
+    }
+    for time in [5_000_u64, 1_900_000_000, 1_900_000_000_000_000, 1_900_000_000_000_000_000] {
+        assert_eq!(add("executeAt", json!(time)).0, 400, "{time}");
+    }
+    assert_eq!(add("options", json!({ "delay": 5_000 })).0, 400);
+    assert_eq!(post(queue, "/task?delay=5", &json!({ "type": "a", "payload": 1 })).0, 400);
+    assert_eq!(send(queue, "GET /stats", "").unwrap().1["pending"], 0);
+
+    for name in ["createdAt", "timestamp", "format", "metadata", "relay", "sender", "runId"] {
+        assert_eq!(add(name, json!(60)).0, 202, "{name}");
+    }
+    assert_eq!([add("delay", json!(0)).0, add("executeAt", json!(0)).0], [202, 202]);
+
+    let lease = take_task(queue, "w", 600_000);
+    let fail = |name: &str| post(queue, "/fail/task-1", &json!({ "lease": lease, name: 60 })).0;
+    assert_eq!([fail("retryAfter"), fail("runTime")], [400, 200]);
+}
+
+#[test]
+fn a_requeue_does_not_run_a_scheduled_task_early() {
+    let (_cluster, queue) = start_single_member("queue", "/stats");
+    post(queue, "/task", &json!({ "type": "later", "payload": 1, "executeAt": 4e12 }));
+    post(queue, "/task", &json!({ "type": "now", "payload": 1, "maxRetries": 1 }));
+    post(queue, "/fail/task-2", &json!({ "lease": take_task(queue, "w", 600_000) }));
+
+    let requeue = |id: &str| send(queue, &format!("POST /dlq/{id}/requeue"), "").unwrap().0;
+    assert_eq!([requeue("task-1"), requeue("task-2")], [404, 200]);
+    assert_eq!(post(queue, "/dequeue", &json!({ "type": "later" })).0, 204);
+}

@@ -1,11 +1,14 @@
 //! Lists of pending and running tasks, and of dead letters (tasks that have failed too often).
 
 use axum::extract::{Path, State};
+use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
+use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use squall_node::Refusal;
-use squall_web::{Error, Json, Query};
+use squall_web::{Error, Json, Query, Warnings};
 
+use super::schedule::RequestKind;
 use super::task::{self, Task};
 use super::{
     AppState, TUBE, expect_job, now_ms, parse_task_id, refusal_to_error, unexpected_response,
@@ -85,13 +88,7 @@ pub(super) async fn delete_dead_letter(
     State(shop): State<AppState>,
     Path(id): Path<String>,
 ) -> Result<Json<Value>, Error> {
-    let number = parse_task_id(&id)?;
-    let letter = expect_job(
-        shop.query_through_log(Question::Job { id: number }).await.map_err(refusal_to_error)?,
-    )?;
-    if letter.status != Status::Buried {
-        return Err(refusal_to_error(Reason::NotFound.into()));
-    }
+    let number = find_dead_letter(&shop, &id).await?;
     shop.execute(Command::Delete { id: number, by: LeaseHolder::Connection })
         .await
         .map_err(refusal_to_error)?;
@@ -101,7 +98,22 @@ pub(super) async fn delete_dead_letter(
 pub(super) async fn requeue_dead_letter(
     State(shop): State<AppState>,
     Path(id): Path<String>,
+    warnings: Warnings,
+    Json(body): Json<Box<RawValue>>,
 ) -> Result<Json<Value>, Error> {
-    shop.execute(Command::KickJob { id: parse_task_id(&id)? }).await.map_err(refusal_to_error)?;
+    RequestKind::Retry.parse::<IgnoredAny>(&body, &warnings)?;
+    // A kick would also end the delay of a scheduled task.
+    let number = find_dead_letter(&shop, &id).await?;
+    shop.execute(Command::KickJob { id: number }).await.map_err(refusal_to_error)?;
     Ok(Json(json!({ "taskId": id, "status": task::status_name(Status::Ready) })))
+}
+
+/// Returns the job number of a task, or 404 if it is not a dead letter.
+async fn find_dead_letter(shop: &AppState, id: &str) -> Result<u64, Error> {
+    let answer = shop.query(Question::Job { id: parse_task_id(id)? }).await;
+    let job = expect_job(answer.map_err(refusal_to_error)?)?;
+    if job.status != Status::Buried {
+        return Err(refusal_to_error(Reason::NotFound.into()));
+    }
+    Ok(job.id)
 }

@@ -14,6 +14,7 @@
 mod settings;
 
 mod fields;
+mod schedule;
 mod task;
 
 mod produce;

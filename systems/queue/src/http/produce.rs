@@ -10,6 +10,7 @@ use squall_node::Refusal;
 use squall_web::{Error, Json, Warnings};
 
 use super::fields::WholeNumber;
+use super::schedule::{RequestKind, check_execute_at};
 use super::stats::task_counts;
 use super::task::{self, Task};
 use super::{
@@ -21,10 +22,6 @@ use crate::{Command, LeaseHolder, Put, Query, QueueResponse, Reason, Retry, Stat
 const DEFAULT_ATTEMPTS: u32 = 3;
 /// Maximum length of a task type or idempotency key, in bytes.
 const NAME_BYTES_MAX: usize = 200;
-
-/// Values of `executeAt` that were probably meant as seconds: read as milliseconds, they fall in
-/// 1970.
-const LIKELY_SECONDS_RANGE: std::ops::Range<u64> = 1_000_000_000..10_000_000_000;
 
 /// The request body of `POST /task`.
 #[derive(Debug, Deserialize)]
@@ -46,12 +43,18 @@ pub(super) async fn add_task(
     State(shop): State<AppState>,
     headers: HeaderMap,
     warnings: Warnings,
-    Json(wanted): Json<NewTaskBody>,
+    squall_web::Query(parameters): squall_web::Query<Vec<(String, String)>>,
+    Json(body): Json<Box<RawValue>>,
 ) -> Result<(StatusCode, Json<Value>), Error> {
-    let execute_at = wanted.execute_at.map(|WholeNumber(at)| at);
-    if execute_at.is_some_and(|at| LIKELY_SECONDS_RANGE.contains(&at)) {
-        warnings.add("executeAt is in milliseconds, so this value is a date in 1970".to_owned());
+    for (name, value) in &parameters {
+        RequestKind::NewTask.check_field(name, value)?;
     }
+    let wanted: NewTaskBody = RequestKind::NewTask.parse(&body, &warnings)?;
+    let execute_at = wanted.execute_at.map(|WholeNumber(at)| at);
+    if let Some(at) = execute_at {
+        check_execute_at(at, now_ms())?;
+    }
+
     let put = wanted.into_put(&headers, &shop)?;
     if drain::is_requested() {
         return Err(Error::new(StatusCode::SERVICE_UNAVAILABLE, "Draining"));

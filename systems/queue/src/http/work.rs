@@ -12,6 +12,7 @@ use squall_node::code;
 use squall_web::{Error, Json, Warnings};
 
 use super::fields::{NameList, WholeNumber};
+use super::schedule::RequestKind;
 use super::task::{self, Task};
 use super::{
     AppState, Settings, TUBE, expect_job, now_ms, parse_task_id, refusal_to_error,
@@ -188,8 +189,10 @@ pub(super) async fn complete_task(
 pub(super) async fn fail_task(
     State(shop): State<AppState>,
     Path(id): Path<String>,
-    Json(report): Json<WorkerReport>,
+    warnings: Warnings,
+    Json(body): Json<Box<RawValue>>,
 ) -> Result<Json<Value>, Error> {
+    let report: WorkerReport = RequestKind::Retry.parse(&body, &warnings)?;
     let id = parse_task_id(&id)?;
     let by = report.lease_holder(&shop, id).await?;
     let error = match report.error {
