@@ -94,7 +94,8 @@ queue() {
   local number stats
   for number in $(seq 100); do
     curl -sS --retry 9 --retry-all-errors -H "Idempotency-Key: order-$number" \
-      -d '{"type":"email","payload":{"to":"you","takesMs":50}}' "localhost:$other/task" >/dev/null
+      -d '{"type":"email","payload":{"to":"you","takesMs":50}}' \
+      "localhost:$other/samples/task" >/dev/null
     if [[ $number -eq 50 ]]; then compose kill worker-2 "n$((leader - first + 1))"; fi
   done
   for _ in $(seq 150); do

@@ -76,7 +76,7 @@ pub struct RunArgs {
     /// Write a trace for each member to this directory, and a merged trace after all members exit.
     #[arg(long, value_name = "DIR")]
     pub(crate) trace: Option<PathBuf>,
-    /// Do not start workers to process the queue's tasks.
+    /// Do not start the queue's demo workers, which take only sample tasks.
     #[arg(long, conflicts_with = "me")]
     pub(crate) no_workers: bool,
     /// Accept requests from web pages at this origin, such as `https://app.example.com`. May be

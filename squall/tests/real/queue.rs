@@ -16,6 +16,7 @@ use squall_queue::client::{Client, Reply};
 use crate::doc_examples::find_code_block;
 use crate::http_requests::{send, wait_until_ready};
 use crate::live::read_startup_message;
+use crate::robustness::exchange_bytes;
 use crate::shell::Shell;
 use crate::starters::run_shell_command;
 
@@ -142,26 +143,48 @@ fn tasks_complete_once_when_a_worker_and_the_leader_are_killed() {
 }
 
 #[test]
-fn bundled_workers_process_tasks_immediately() {
+fn demo_workers_take_only_sample_tasks() {
     let mut queue = QueueCluster::start("", &[]);
     queue.type_line("help");
     queue.wait_for_line("put 100, kill worker-2");
     let task = json!({ "type": "email", "payload": { "to": "you" } });
-    let id = queue.request("/task", Some(task)).body["taskId"].as_str().unwrap().to_owned();
+    queue.request("/task", Some(task.clone()));
+    let mut beanstalk = TcpStream::connect(format!("127.0.0.1:{}", queue.beanstalk[0])).unwrap();
+    beanstalk.write_all(b"put 0 0 60 2\r\nhi\r\n").unwrap();
+    wait_until("both real tasks wait", || queue.counter("pending") == 2);
+
+    // The real tasks are older, so a worker that could take them would do so first.
+    let id = queue.request("/samples/task", Some(task)).body["taskId"].as_str().unwrap().to_owned();
     let look = || queue.request(&format!("/task/{id}"), None).body;
     wait_until("it is done", || look()["status"] == "completed");
     assert_eq!(look()["result"], json!({ "sent": true, "to": "you" }));
-    queue.request("/task", Some(json!({ "type": "fail", "payload": 1, "maxRetries": 1 })));
-    wait_until("it is a dead letter", || queue.request("/dlq", None).body["total"] == 1);
-    let letter = queue.request("/dlq", None).body["tasks"][0]["id"].as_str().unwrap().to_owned();
+    queue.request("/samples/task", Some(json!({ "type": "fail", "payload": 1, "maxRetries": 1 })));
+    let letters = || queue.request("/samples/dlq", None).body;
+    wait_until("it is a dead letter", || letters()["total"] == 1);
+    let letter = letters()["tasks"][0]["id"].as_str().unwrap().to_owned();
     let delete = |id: &str| {
         let mut client = Client::new(vec![queue.members[0].clone()]);
         client.send(("DELETE", &format!("/dlq/{id}")), None, TIMEOUT).unwrap().status < 400
     };
     assert!(!delete(&id), "it is no dead letter");
     assert!(delete(&letter));
-    assert_eq!(queue.request("/dlq", None).body["total"], 0);
+    assert_eq!(letters()["total"], 0);
     assert_eq!(queue.request(&format!("/task/{letter}"), None).status, 404);
+    assert_eq!(queue.request("/pending", None).body["total"], 2);
+}
+
+#[test]
+fn own_workers_are_not_given_sample_tasks() {
+    let mut queue = QueueCluster::start("--no-workers", &[]);
+    queue.type_line("put 2");
+    queue.wait_for_line("Sample tasks will wait");
+    wait_until("the samples wait", || queue.counter("pending") == 2);
+
+    assert_eq!(queue.request("/dequeue", Some(json!({}))).status, 204);
+    let port = format!("127.0.0.1:{}", queue.beanstalk[0]).parse().unwrap();
+    let heard = exchange_bytes(port, b"list-tubes\r\nreserve-with-timeout 0\r\n", true);
+    assert_eq!(String::from_utf8_lossy(&heard), "OK 14\r\n---\n- default\n\r\nTIMED_OUT\r\n");
+    assert_eq!(queue.request("/samples/dequeue", Some(json!({}))).body["sample"], true);
 }
 
 /// A waiting worker gets the next task, no matter which member receives it.

@@ -146,6 +146,12 @@ impl Member {
 }
 
 impl Cluster {
+    /// Returns whether the cluster was started with demo workers.
+    #[must_use]
+    pub const fn has_workers(&self) -> bool {
+        !self.workers.is_empty()
+    }
+
     /// Returns the address of each member's first listener.
     #[must_use]
     pub fn addresses(&self) -> Vec<std::net::SocketAddr> {

@@ -1,5 +1,5 @@
-//! The workers that start with a system, so that its tasks are processed right away. Each is a
-//! separate process and can be killed without affecting the others.
+//! The demo workers that start with a system, and process its sample tasks. Each is a separate
+//! process and can be killed without affecting the others.
 
 use std::fmt::Write;
 use std::io::{self, Read};
@@ -32,7 +32,8 @@ pub(super) fn format_workers(workers: &[Worker]) -> String {
     if workers.is_empty() {
         return String::new();
     }
-    let mut text = "\nThese workers process tasks as they arrive:\n\n".to_owned();
+    let mut text =
+        "\nThese demo workers take only sample tasks, such as those of put 100:\n\n".to_owned();
     for (worker, process) in workers.iter().filter_map(|it| Some((it, it.pid()?))) {
         writeln!(text, "  {}  process {process}", worker.name())
             .expect("writing to a string cannot fail");

@@ -38,7 +38,7 @@ const PROGRAMS: &[ProgramTemplate] = &[
         name: "worker",
         description: "It processes tasks one at a time, in its work function. Start a queue, and \
              then start the worker in another terminal:",
-        system: "queue --no-workers",
+        system: "queue",
         args: "",
         languages: [
             Language {

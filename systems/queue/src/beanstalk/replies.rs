@@ -10,6 +10,7 @@ use super::Beanstalk;
 use super::server::{COUNTED_REQUESTS, TubeClients};
 use super::session::ExpectedResponse;
 use crate::fingerprint;
+use crate::http::SAMPLE_TUBE;
 use crate::service::ServiceMessage;
 use crate::{Job, LISTED_MAX, Query, QueueResponse, Reason, Status, Tube};
 
@@ -119,7 +120,8 @@ pub(super) fn next_tubes_query(name: &str) -> ServiceMessage {
 /// Collects the names of tubes that have jobs. Returns the query for the next page if there may be
 /// one.
 fn collect_tube_names(names: &mut Vec<String>, tubes: &[Tube]) -> Option<ServiceMessage> {
-    names.extend(tubes.iter().filter(|tube| tube.jobs() > 0).map(|tube| tube.name.clone()));
+    let listed = tubes.iter().filter(|tube| tube.jobs() > 0 && tube.name != SAMPLE_TUBE);
+    names.extend(listed.map(|tube| tube.name.clone()));
     let is_full = tubes.len() as u64 >= LISTED_MAX;
     tubes.last().filter(|_| is_full).map(|last| next_tubes_query(&last.name))
 }

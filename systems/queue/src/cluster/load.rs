@@ -11,8 +11,8 @@ use std::time::Instant;
 use self::batch::Batch;
 use crate::cluster::requests::TaskRequest;
 use squall_cluster::Cluster;
-use squall_cluster::load::Slot;
 use squall_cluster::load::{Clients, FINISH_MAX, Pacer, RETRY_DELAY, TIMEOUT};
+use squall_cluster::load::{SentenceKind, Slot};
 use squall_cluster::load::{Tally, User};
 use squall_cluster::lock;
 use squall_cluster::{RequestOutcome, WebRequest};
@@ -33,6 +33,11 @@ struct LoadState {
 
 /// Starts the clients of a queue.
 pub(super) fn start_clients(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> Arc<dyn Clients> {
+    if !lock(&cluster).has_workers() {
+        let text = "Sample tasks will wait, because --no-workers has left out the demo workers.";
+        lock(&cluster).report(SentenceKind::Phase, text);
+    }
+
     let tally = Arc::new(Tally::new(cluster, pacer, GUARANTEE));
     let shared = Arc::new(LoadState { tally: Arc::clone(&tally), pending: Mutex::default() });
     tally.start_clients(|| {
@@ -96,7 +101,7 @@ impl LoadState {
             self.record_status(id, &known);
         } else if lock(&self.pending).len() < PENDING_TASKS_MAX {
             let (kind, payload) = (TASK_TYPE.to_owned(), slot.number.into());
-            let task = TaskRequest::Enqueue { kind, payload, key: None };
+            let task = TaskRequest::EnqueueSample { kind, payload, key: None };
             if let RequestOutcome::Done(id) = user.send_write(&task, at, slot) {
                 lock(&self.pending).extend(id);
             }

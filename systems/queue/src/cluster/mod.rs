@@ -37,7 +37,10 @@ pub static DESCRIPTOR: Descriptor = Descriptor {
     worker: Some(worker::run_worker),
     setup: Some(|port| {
         let task = r#"{"type":"email","payload":"hello"}"#;
-        format!("Add a task:\n\n  curl http://127.0.0.1:{port}/task -d '{task}'\n")
+        format!(
+            "Add a task for your own workers (squall new python worker):\n\n  curl \
+             http://127.0.0.1:{port}/task -d '{task}'\n"
+        )
     }),
     ..Descriptor::new(
         "queue",

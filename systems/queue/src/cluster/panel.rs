@@ -14,8 +14,8 @@ pub(super) const PANEL: Panel = Panel {
 
 /// Timeout for a member's response.
 const TIMEOUT: Duration = Duration::from_millis(800);
-/// The route that lists the first 50 running tasks.
-const RUNNING_TASKS_PATH: &str = "/running?limit=50";
+/// The routes that list the first 50 running tasks, and the first 50 running samples.
+const RUNNING_TASKS_PATHS: [&str; 2] = ["/running?limit=50", "/samples/running?limit=50"];
 
 /// Fetches the queue's state. Returns `None` if the member cannot provide it; the next request then
 /// goes to the next member.
@@ -24,12 +24,15 @@ fn fetch_queue_state(client: &mut Client) -> Option<Value> {
         let reply = client.request(path, None, TIMEOUT).ok()?;
         (reply.status == 200).then_some(reply.body)
     };
-    let (stats, running) = (known("/stats")?, known(RUNNING_TASKS_PATH)?);
+    let stats = known("/stats")?;
     let task = |task: &Value| {
         let (id, lease) = (&task["id"], &task["lease"]);
         json!({ "id": id, "worker": lease["workerId"], "attempt": lease["attempt"] })
     };
-    let running: Vec<_> = running["tasks"].as_array()?.iter().map(task).collect();
+    let mut running = Vec::new();
+    for path in RUNNING_TASKS_PATHS {
+        running.extend(known(path)?["tasks"].as_array()?.iter().map(task));
+    }
     Some(json!({
         "waiting": stats["pending"],
         "running": stats["processing"],

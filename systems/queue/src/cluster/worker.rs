@@ -1,4 +1,5 @@
-//! The demo worker that `squall run queue` starts.
+//! The demo worker that `squall run queue` starts. It only pretends to work, so it takes only
+//! sample tasks.
 
 use std::thread;
 use std::time::Duration;
@@ -6,6 +7,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::client::{Client, Reply};
+use crate::http::SAMPLES_PATH;
 
 /// The duration of a worker's lease on a task. Tasks take much less time.
 const LEASE: Duration = Duration::from_secs(5);
@@ -20,9 +22,10 @@ const WORK_TIME_MAX: Duration = Duration::from_secs(3);
 /// The delay before retrying with the next member.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Processes tasks until the process is stopped.
+/// Processes sample tasks until the process is stopped.
 pub(super) fn run_worker(name: &str, members: &[String]) -> ! {
-    let mut client = Client::new(members.to_vec());
+    let mut client =
+        Client::new(members.iter().map(|url| format!("{url}{SAMPLES_PATH}")).collect());
     let wanted = json!({
         "workerId": name, "leaseMs": LEASE.as_millis(), "waitMs": DEQUEUE_WAIT.as_millis(),
     });

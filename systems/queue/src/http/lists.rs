@@ -10,9 +10,7 @@ use squall_web::{Error, Json, Query, Warnings};
 
 use super::schedule::RequestKind;
 use super::task::{self, Task};
-use super::{
-    AppState, TUBE, expect_job, now_ms, parse_task_id, refusal_to_error, unexpected_response,
-};
+use super::{AppState, expect_job, now_ms, parse_task_id, refusal_to_error, unexpected_response};
 use crate::{
     Command, Job, LISTED_MAX, LeaseHolder, Query as Question, QueueResponse, Reason, Status,
 };
@@ -36,7 +34,9 @@ pub(super) async fn list_pending(
     State(shop): State<AppState>,
     Query(PageParams { limit: most, after }): Query<PageParams>,
 ) -> Result<Json<TaskPage>, Error> {
-    build_page(shop.query_through_log(Question::pending(TUBE, after, most)).await, |job| job.id)
+    build_page(shop.query_through_log(Question::pending(shop.tube, after, most)).await, |job| {
+        job.id
+    })
 }
 
 /// Handles `GET /running`. Polling adds nothing to the log, because times are reported as of the
@@ -45,7 +45,7 @@ pub(super) async fn list_running(
     State(shop): State<AppState>,
     Query(PageParams { limit: most, after }): Query<PageParams>,
 ) -> Result<Json<TaskPage>, Error> {
-    let question = Question::Reserved { tube: TUBE.to_owned(), after, most };
+    let question = Question::Reserved { tube: shop.tube.to_owned(), after, most };
     build_page(shop.query(question).await, |job| job.id)
 }
 
@@ -54,7 +54,7 @@ pub(super) async fn list_dead_letters(
     State(shop): State<AppState>,
     Query(PageParams { limit: most, after }): Query<PageParams>,
 ) -> Result<Json<TaskPage>, Error> {
-    let question = Question::Buried { tube: TUBE.to_owned(), after, most };
+    let question = Question::Buried { tube: shop.tube.to_owned(), after, most };
     build_page(shop.query_through_log(question).await, |job| job.buried)
 }
 

@@ -10,6 +10,9 @@
 //! A task is a [`Job`] in the `default` tube, so workers that use other protocols can also take it.
 //! Times are in milliseconds since the Unix epoch, by the clock of the member that handles the
 //! request.
+//!
+//! The routes for tasks also exist below `/samples`, with a separate tube. The demo load and the demo
+//! workers use only those, so sample tasks and real tasks never reach each other's workers.
 
 mod settings;
 
@@ -41,12 +44,18 @@ pub use self::settings::Settings;
 
 /// The tube that holds HTTP tasks.
 const TUBE: &str = "default";
+/// The tube that holds sample tasks. The beanstalk protocol cannot name it, because of the colon.
+pub(crate) const SAMPLE_TUBE: &str = "squall:samples";
+/// The path below which the routes for tasks use [`SAMPLE_TUBE`].
+pub(crate) const SAMPLES_PATH: &str = "/samples";
 
 /// State shared by all route handlers.
 #[derive(Clone, Debug)]
 struct AppState {
     node: MemberHandle<ServiceMessage>,
     settings: Settings,
+    /// The tube whose tasks the routes add, hand out and list.
+    tube: &'static str,
     /// One permit per byte of the reports that wait for disk space.
     pending_report_permits: Arc<Semaphore>,
 }
@@ -65,6 +74,7 @@ pub(crate) const ROUTE_LIST: &[(&str, &str)] = &[
     ("GET /dlq", "list the tasks that have failed permanently"),
     ("POST /dlq/{id}/requeue", "try such a task again"),
     ("DELETE /dlq/{id}", "delete such a task"),
+    ("POST /samples/task", "add a sample task, which only the demo workers take"),
     ("GET /stats", "show the queue's statistics"),
     ("GET /metrics", "show them in Prometheus format"),
     ("GET /status", "show this member's view of the group"),
@@ -74,6 +84,18 @@ pub(crate) const ROUTE_LIST: &[(&str, &str)] = &[
 
 /// Returns the routes for a member's web server.
 pub fn routes(node: MemberHandle<ServiceMessage>, settings: Settings) -> Router {
+    let pending_report_permits = Arc::new(Semaphore::new(reports::BUFFERED_BYTES_MAX));
+    let real = AppState { node, settings, tube: TUBE, pending_report_permits };
+    let samples = AppState { tube: SAMPLE_TUBE, ..real.clone() };
+    task_routes()
+        .route("/stats", get(stats::get_stats))
+        .route("/status", get(stats::get_status))
+        .route("/metrics", get(stats::get_metrics))
+        .with_state(real)
+        .nest(SAMPLES_PATH, task_routes().with_state(samples))
+}
+
+fn task_routes() -> Router<AppState> {
     Router::new()
         .route("/task", post(produce::add_task))
         .route("/task/{id}", get(produce::get_task).delete(produce::cancel_task))
@@ -89,14 +111,6 @@ pub fn routes(node: MemberHandle<ServiceMessage>, settings: Settings) -> Router 
         .route("/dlq", get(lists::list_dead_letters))
         .route("/dlq/{id}", delete(lists::delete_dead_letter))
         .route("/dlq/{id}/requeue", post(lists::requeue_dead_letter))
-        .route("/stats", get(stats::get_stats))
-        .route("/status", get(stats::get_status))
-        .route("/metrics", get(stats::get_metrics))
-        .with_state(AppState {
-            node,
-            settings,
-            pending_report_permits: Arc::new(Semaphore::new(reports::BUFFERED_BYTES_MAX)),
-        })
 }
 
 impl AppState {

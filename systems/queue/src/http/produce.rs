@@ -13,9 +13,7 @@ use super::fields::WholeNumber;
 use super::schedule::{RequestKind, check_execute_at};
 use super::stats::task_counts;
 use super::task::{self, Task};
-use super::{
-    AppState, TUBE, expect_job, now_ms, parse_task_id, refusal_to_error, unexpected_response,
-};
+use super::{AppState, expect_job, now_ms, parse_task_id, refusal_to_error, unexpected_response};
 use crate::{Command, LeaseHolder, Put, Query, QueueResponse, Reason, Retry, Status, fingerprint};
 
 /// Default number of attempts per task.
@@ -120,7 +118,7 @@ impl NewTaskBody {
         }
         let settings = shop.settings;
         Ok(Put {
-            tube: TUBE.to_owned(),
+            tube: shop.tube.to_owned(),
             priority: task::parse_priority(priority)
                 .ok_or_else(|| wrong("priority must be high, normal or low"))?,
             delay_ms: self.execute_at.map_or(0, |WholeNumber(at)| at.saturating_sub(now_ms())),

@@ -4,6 +4,7 @@ use serde::Serialize;
 use serde_json::Value;
 use serde_json::value::{RawValue, to_raw_value};
 
+use super::SAMPLE_TUBE;
 use crate::{Job, Status};
 
 /// Prefix of task ids.
@@ -31,6 +32,8 @@ pub(super) struct Task {
     #[serde(rename = "type")]
     kind: String,
     payload: Box<RawValue>,
+    #[serde(rename = "sample", skip_serializing_if = "std::ops::Not::not")]
+    is_sample: bool,
     status: &'static str,
     created_at: u64,
     retries: u32,
@@ -106,6 +109,7 @@ impl Task {
             id: format_task_id(job.id),
             kind: job.kind,
             payload: bytes_to_json(&job.body),
+            is_sample: job.tube == SAMPLE_TUBE,
             status: status_name(job.status),
             created_at: now_ms.saturating_sub(job.age_ms),
             retries: failures,

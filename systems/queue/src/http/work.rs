@@ -15,8 +15,7 @@ use super::fields::{NameList, WholeNumber};
 use super::schedule::RequestKind;
 use super::task::{self, Task};
 use super::{
-    AppState, Settings, TUBE, expect_job, now_ms, parse_task_id, refusal_to_error,
-    unexpected_response,
+    AppState, Settings, expect_job, now_ms, parse_task_id, refusal_to_error, unexpected_response,
 };
 use crate::service::ServiceMessage;
 use crate::{Command, Job, LeaseHolder, Query, QueueResponse, Reason, Reserve, Retry, Status};
@@ -90,7 +89,7 @@ pub(super) async fn dequeue(
         return Err(Error::new(StatusCode::BAD_REQUEST, "Too many types"));
     }
     let reserve = Reserve {
-        tubes: vec![TUBE.to_owned()],
+        tubes: vec![shop.tube.to_owned()],
         kinds,
         lease_ms: wanted.lease_ms.0.min(LEASE_MS_MAX),
         worker: Some(wanted.worker_id),

@@ -60,7 +60,7 @@ impl<'s> Batch<'s> {
     /// Enqueues a task, retrying if there is no response or the queue is full.
     fn enqueue(&mut self, number: u64, key: String) -> String {
         let payload = json!({ "number": number, "takesMs": TASK_DURATION_MS });
-        let task = TaskRequest::Enqueue { kind: EXAMPLE.to_owned(), payload, key: Some(key) };
+        let task = TaskRequest::EnqueueSample { kind: EXAMPLE.to_owned(), payload, key: Some(key) };
         loop {
             if let RequestOutcome::Done(Some(id)) = task.ask_by(&mut self.client, TIMEOUT) {
                 return id;
