@@ -159,14 +159,39 @@ impl Retry {
 pub struct Reserve {
     /// The tubes to reserve from.
     pub tubes: Vec<String>,
-    /// The acceptable job kinds, or empty for any kind. Only the first
-    /// [`SEARCHED_MAX`](crate::SEARCHED_MAX) ready jobs of each tube are searched.
+    /// The acceptable job kinds, or empty for any kind. Without [`Reserve::with_full_search`],
+    /// only the first [`SEARCHED_MAX`](crate::SEARCHED_MAX) ready jobs of each tube are searched.
     pub kinds: Vec<String>,
     /// Lease duration, or 0 to use the job's own setting.
     pub lease_ms: u64,
     /// The worker's display name. If `None`, the requesting connection holds the job, and releases
     /// it on closing.
     pub worker: Option<String>,
+}
+
+/// Marks a [`Reserve`] that searches all ready jobs. No tube name contains a zero byte.
+const FULL_SEARCH_TUBE: &str = "\0full search";
+/// The feature level at which members search all ready jobs if a request asks for it.
+pub(crate) const FULL_SEARCH_LEVEL: u32 = 5;
+
+impl Reserve {
+    /// Makes the request find a job of one of its kinds behind any number of other jobs.
+    #[must_use]
+    pub fn with_full_search(mut self) -> Self {
+        if !self.kinds.is_empty() {
+            self.tubes.push(FULL_SEARCH_TUBE.to_owned());
+        }
+        self
+    }
+
+    pub(crate) fn is_full_search(&self) -> bool {
+        self.tubes.iter().any(|tube| tube == FULL_SEARCH_TUBE)
+    }
+
+    /// Restricts the search to the front of each tube, as members below [`FULL_SEARCH_LEVEL`] do.
+    pub(crate) fn limit_search(&mut self) {
+        self.tubes.retain(|tube| tube != FULL_SEARCH_TUBE);
+    }
 }
 
 /// Identifies the holder of a lease.

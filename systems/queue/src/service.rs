@@ -7,6 +7,7 @@ use squall_node::{Form, Refusal, Wire, WireError, code};
 use squall_replica::{Priority, Service, StateOperation, needs_upgrade};
 
 use crate::codec::{Codec, choice, decode_exact};
+use crate::command::FULL_SEARCH_LEVEL;
 use crate::{Command, Query, Queue, QueueResponse, Reserve, job_topic, kind_topic, tube_topic};
 
 /// The queue service for protocol adapters.
@@ -130,6 +131,16 @@ impl Service for QueueService {
             }
             _ => Ok(()),
         }
+    }
+
+    fn adapt_to_feature_level(request: &mut ServiceMessage, level: u32) -> Result<(), Refusal> {
+        if level < FULL_SEARCH_LEVEL
+            && let ServiceMessage::Wait { wanted, .. }
+            | ServiceMessage::Command(Command::Reserve(wanted)) = request
+        {
+            wanted.limit_search();
+        }
+        if level == 0 { Self::adapt_to_older_members(request) } else { Ok(()) }
     }
 
     fn answer(answer: QueueResponse) -> ServiceMessage {

@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use squall_node::Refusal;
+use squall_replica::is_disk_full;
 use squall_web::{Error, Json, Query, Warnings};
 
 use super::schedule::RequestKind;
@@ -39,14 +40,23 @@ pub(super) async fn list_pending(
     })
 }
 
-/// Handles `GET /running`. Polling adds nothing to the log, because times are reported as of the
-/// last change.
+/// Handles `GET /running`. Polling an idle queue adds nothing to the log.
 pub(super) async fn list_running(
     State(shop): State<AppState>,
     Query(PageParams { limit: most, after }): Query<PageParams>,
 ) -> Result<Json<TaskPage>, Error> {
     let question = Question::Reserved { tube: shop.tube.to_owned(), after, most };
-    build_page(shop.query(question).await, |job| job.id)
+    let mut answer = shop.query(question.clone()).await;
+
+    // Current times need a log entry. None can be written while the disks are full, but the clock
+    // has then stopped.
+    if matches!(&answer, Ok(QueueResponse::Jobs { jobs, .. }) if !jobs.is_empty()) {
+        match shop.query_through_log(question).await {
+            Err(refusal) if is_disk_full(&refusal) => {}
+            current => answer = current,
+        }
+    }
+    build_page(answer, |job| job.id)
 }
 
 /// Handles `GET /dlq`.

@@ -93,7 +93,8 @@ pub(super) async fn dequeue(
         kinds,
         lease_ms: wanted.lease_ms.0.min(LEASE_MS_MAX),
         worker: Some(wanted.worker_id),
-    };
+    }
+    .with_full_search();
     let wait_ms = wanted.wait_ms.0.min(WAIT_MS_MAX);
     match shop.call(ServiceMessage::Wait { wanted: reserve, wait_ms, held: Vec::new() }).await {
         Ok(answer) => Ok(Json(Task::new(*expect_job(answer)?, now_ms())).into_response()),

@@ -36,7 +36,11 @@ impl Queue {
         let (tube, place) = (job.tube, job.state);
         match place {
             JobState::Ready => {
-                self.ready.insert((tube, self.effective_priority(job), self.tiebreak_rank(id)), ());
+                let (priority, rank) = (self.effective_priority(job), self.tiebreak_rank(id));
+                self.ready.insert((tube, priority, rank), ());
+                if !job.kind().is_empty() {
+                    self.ready_by_kind.insert((tube, hash_text(job.kind()), priority, rank), ());
+                }
             }
             JobState::Delayed(until) => {
                 self.delayed.insert((tube, until, id), ());
@@ -68,7 +72,11 @@ impl Queue {
         let (tube, place) = (job.tube, job.state);
         match place {
             JobState::Ready => {
-                self.ready.remove(&(tube, self.effective_priority(job), self.tiebreak_rank(id)));
+                let (priority, rank) = (self.effective_priority(job), self.tiebreak_rank(id));
+                self.ready.remove(&(tube, priority, rank));
+                if !job.kind().is_empty() {
+                    self.ready_by_kind.remove(&(tube, hash_text(job.kind()), priority, rank));
+                }
             }
             JobState::Delayed(until) => {
                 self.delayed.remove(&(tube, until, id));

@@ -104,6 +104,10 @@ impl StoredJob {
         Arc::make_mut(self.extras.get_or_insert_default())
     }
 
+    pub(super) fn kind(&self) -> &str {
+        self.extras.as_ref().map_or("", |more| &more.kind)
+    }
+
     pub(super) fn retry_policy(&self) -> Retry {
         self.extras.as_ref().map(|more| more.retry).unwrap_or_default()
     }

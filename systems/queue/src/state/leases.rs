@@ -1,6 +1,6 @@
 //! Granting, checking and renewing leases.
 
-use squall_node::Refusal;
+use squall_node::{Refusal, hash_text};
 use squall_replica::{ApplyContext, Owner, not_yet};
 
 use super::job::{Connection, JobState, Lease};
@@ -10,7 +10,8 @@ use crate::command::{LeaseHolder, QueueResponse, Reserve};
 
 /// How long before a lease expires its connection is warned.
 pub const SOON_MS: u64 = 1_000;
-/// Maximum number of ready jobs per tube that are searched for a matching kind.
+/// Maximum number of ready jobs per tube that are searched for a matching kind, unless the
+/// request is made [`Reserve::with_full_search`].
 pub const SEARCHED_MAX: usize = 1_000;
 
 impl Queue {
@@ -46,7 +47,10 @@ impl Queue {
         let tubes = wanted.tubes.iter().filter_map(|name| self.tube_ids.get(&name[..]));
         let is_open = |tube: &&u32| self.tubes.get(*tube).is_some_and(|it| it.paused_until_ms == 0);
         let firsts = tubes.clone().filter(is_open).filter_map(|tube| {
-            let id = self.first_ready_job(*tube, &wanted.kinds)?;
+            let id = match self.first_ready_job(*tube, &wanted.kinds) {
+                None if wanted.is_full_search() => self.look_up_by_kind(*tube, &wanted.kinds),
+                found => found,
+            }?;
             Some((self.jobs.get(&id)?.priority, self.tiebreak_rank(id), id))
         });
         let best = firsts.min().map(|(.., id)| id);
@@ -68,6 +72,19 @@ impl Queue {
         let kind = |id: u64| self.jobs.get(&id)?.extras.as_ref().map(|more| &more.kind);
         let is_wanted = |id: &u64| kind(*id).is_some_and(|kind| kinds.contains(kind));
         ready.take(SEARCHED_MAX).find(is_wanted)
+    }
+
+    /// Returns the next ready job in a tube that has one of `kinds`, wherever it is in the tube.
+    fn look_up_by_kind(&self, tube: u32, kinds: &[String]) -> Option<u64> {
+        let first_of_kind = |kind: &String| {
+            let hash = hash_text(kind);
+            let keys = self.ready_by_kind.iter_from(&(tube, hash, 0, 0)).map(|(key, ())| *key);
+            keys.take_while(|&(of, found, ..)| (of, found) == (tube, hash))
+                .map(|(.., priority, rank)| (priority, rank, self.tiebreak_rank(rank)))
+                // Two kinds may have the same hash.
+                .find(|(.., id)| self.jobs.get(id).is_some_and(|job| job.kind() == kind))
+        };
+        kinds.iter().filter_map(first_of_kind).min().map(|(.., id)| id)
     }
 
     fn is_deadline_soon(&self, who: &Owner) -> bool {

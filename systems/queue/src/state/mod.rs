@@ -31,7 +31,7 @@ use self::map::Map;
 pub use self::queries::LISTED_MAX;
 pub use self::rules::{Known, RULES, Rule};
 pub use self::tubes::IDLE_TUBES_MAX;
-use crate::command::{Command, Query, QueueResponse, Tube};
+use crate::command::{Command, FULL_SEARCH_LEVEL, Query, QueueResponse, Tube};
 
 /// The work queue of a group. Clones are cheap, because they share data until it is modified.
 ///
@@ -45,6 +45,8 @@ pub struct Queue {
     jobs: Map<u64, StoredJob>,
     /// Ready jobs, ordered by (tube, priority, job). A tube's first entry is reserved next.
     ready: Map<(u32, u32, u64), ()>,
+    /// Ready jobs that have a kind, ordered by (tube, hash of the kind, priority, job).
+    ready_by_kind: Map<(u32, u64, u32, u64), ()>,
     /// Delayed jobs, ordered by (tube, ready time, job).
     delayed: Map<(u32, u64, u64), ()>,
     leases: Map<u64, Lease>,
@@ -180,6 +182,13 @@ impl State for Queue {
     /// A lease's token is derived from its index, so only one lease may begin per entry.
     fn can_batch(command: &Command) -> bool {
         !matches!(command, Command::Reserve(_) | Command::ReserveJob { .. })
+    }
+
+    fn feature_level(command: &Command) -> u32 {
+        match command {
+            Command::Reserve(wanted) if wanted.is_full_search() => FULL_SEARCH_LEVEL,
+            _ => 0,
+        }
     }
 
     fn is_too_early(&self, who: &Owner, command: &Command) -> bool {

@@ -1,10 +1,12 @@
 //! Compares the queue's batches with a sorted list, around their limits. See `docs/fast-paths.md`.
 
 use squall_node::Random;
+use squall_queue::service::{QueueService, ServiceMessage};
 use squall_queue::{
-    Command, KICKED_MAX, LISTED_MAX, Put, Query, Queue, QueueResponse, Reserve, SEARCHED_MAX,
-    TICKED_MAX,
+    Command, KICKED_MAX, LISTED_MAX, LeaseHolder, Put, Query, Queue, QueueResponse, Reserve,
+    SEARCHED_MAX, TICKED_MAX,
 };
+use squall_replica::Service;
 use squall_replica::State;
 
 use crate::client::{TestQueue, owner, put_request, reserve_request};
@@ -91,6 +93,30 @@ fn a_job_of_a_rare_kind_is_found_once_it_is_near_the_front() {
         found.extend(reserve_all(&mut queue, of_kind("rare")));
         assert_eq!(found, [rare]);
     }
+}
+
+#[test]
+fn a_full_search_finds_jobs_behind_a_backlog_of_another_kind() {
+    let of_kind = |kind: &str| Put { kind: kind.to_owned(), ..put_request("x") };
+    let (mut queue, _) = fill(SEARCHED_MAX as u64, &Put { priority: 0, ..of_kind("common") });
+    let (old, deleted, new) =
+        (queue.put(of_kind("a")), queue.put(of_kind("a")), queue.put(of_kind("b")));
+    let urgent = queue.put(Put { priority: 1, ..of_kind("b") });
+    queue.apply("p", Command::Delete { id: deleted, by: LeaseHolder::Connection }).unwrap();
+    queue.queue = snapshot_round_trip(&queue.queue);
+
+    let kinds = vec!["b".to_owned(), "a".to_owned()];
+    let wanted = Reserve { kinds, ..reserve_request("w") }.with_full_search();
+    assert_eq!(reserve_all(&mut queue, wanted), [urgent, old, new]);
+}
+
+#[test]
+fn a_full_search_waits_until_all_members_support_it() {
+    let wanted = Reserve { kinds: vec!["a".to_owned()], ..reserve_request("w") };
+    let wait = |wanted| ServiceMessage::Wait { wanted, wait_ms: 0, held: Vec::new() };
+    let mut request = wait(wanted.clone().with_full_search());
+    QueueService::adapt_to_feature_level(&mut request, 4).unwrap();
+    assert_eq!(request, wait(wanted));
 }
 
 #[test]
