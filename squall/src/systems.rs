@@ -53,7 +53,10 @@ Environment variables of the queue (see squall help queue):
   MAX_JOB_BYTES                    Largest beanstalkd job [default: 65535]
   MAX_PENDING, MAX_BYTES           Limits on the number and total size of tasks
   LEASE_MS, REQUIRE_LEASE          Duration and enforcement of leases
-  BACKOFF_BASE_MS, BACKOFF_MAX_MS  Delays between attempts";
+  BACKOFF_BASE_MS, BACKOFF_MAX_MS  Delays between attempts
+
+Environment variable of the chat (see squall help chat):
+  CHAT_ADMIN_PASSWORD              Password for deleting messages in an open chat";
 
 impl RunCommand {
     pub(crate) fn run(&self) -> Result<u8, Failure> {

@@ -18,6 +18,9 @@ from protocols import TIMEOUT_SECONDS, UnexpectedResponse
 FINAL_TEXT_FRAME, MASKED, TEXT_OPCODE = 0x81, 0x80, 1
 LENGTH_BYTES = {126: 2, 127: 8}
 
+# The members inherit the variable.
+CHAT_ADMIN_PASSWORD = os.environ.setdefault("CHAT_ADMIN_PASSWORD", "the password of the drill")
+
 
 class Refused(UnexpectedResponse):
     """An error response that guarantees that the request had no effect."""
@@ -53,13 +56,14 @@ class Http:
 
 
 class WebSocket:
-    """Exchanges JSON frames with a chat member."""
+    """Exchanges JSON frames with a chat member, as its administrator."""
 
     def __init__(self, port: int) -> None:
         self._socket = socket.create_connection((HOST, port), TIMEOUT_SECONDS)
         self._stream = self._socket.makefile("rb")
         headers = {"Upgrade": "websocket", "Connection": "Upgrade", "Sec-WebSocket-Version": "13"}
         headers["Sec-WebSocket-Key"] = base64.b64encode(os.urandom(16)).decode()
+        headers["Authorization"] = f"Bearer {CHAT_ADMIN_PASSWORD}"
         self._socket.sendall(http_request(port, "GET", "/ws", b"", headers))
         if not (status := self._stream.readline()).startswith(b"HTTP/1.1 101"):
             raise UnexpectedResponse(f"GET /ws: {status!r}")

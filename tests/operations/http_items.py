@@ -69,9 +69,9 @@ class QueueItems(HttpItems):
 
 
 class ChatItems(HttpItems):
-    """Each group is a room, because without a password, messages are removed only by clearing it.
+    """Each group is a room, because only clearing a room frees all the memory of its messages.
 
-    That is reserved for the author of its first message, who needs a token and so a WebSocket.
+    That needs an administrator or, in earlier releases, the author of the room's first message.
     """
 
     CONNECTIONS = (Http, WebSocket)

@@ -275,14 +275,8 @@ async def third(url):
         assert (await until(ada, type="private"))["data"]["from"] == "Ada"
         error = await ask(tom, "error", to="Ada Byron", **note)
         assert (error["code"], error["clientMsgId"]) == ("no_such_user", "1"), error
-        # Who has said the first message may clear the room; the numbers go on.
         text = {"room": "r", "content": "hi", "clientMsgId": "1"}
         assert (await ask(ada, "ack", type="message", data=text))["sequence"] == 1
-        assert (await ask(tom, "error", type="clear_history", room="r"))["code"] == "forbidden"
-        assert (await ask(ada, "history", type="clear_history", room="r"))["messages"] == []
-        assert (await ask(tom, "history", type="history", room="r", since=0))["messages"] == []
-        text["clientMsgId"] = "2"
-        assert (await ask(ada, "ack", type="message", data=text))["sequence"] == 2
         # Whoever never stops typing has stopped.
         await say(tom, type="typing", room="r", isTyping=True)
         for is_typing in [True, False]:

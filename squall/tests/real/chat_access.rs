@@ -63,6 +63,10 @@ with connect(f"ws://{second}/ws?access_token={ada}", origin=FRONT) as chat:
     assert until(chat, "deleted") == {"room": "lobby", "sequence": 1}
 assert "regrettable" not in ask("GET", ROOM, ada)[1]
 assert ask("DELETE", f"{ROOM}/2", admin)[0] == 404
+with connect(f"ws://{second}/ws?access_token={admin}") as chat:
+    chat.send(json.dumps({"type": "clear_history", "room": "lobby"}))
+    until(chat, "history")
+assert json.loads(ask("GET", ROOM, ada)[1])["messages"] == []
 
 status, _, headers = ask("OPTIONS", ROOM, Origin=FRONT, Access_Control_Request_Method="POST")
 assert (status, headers["Access-Control-Allow-Origin"]) == (204, FRONT)

@@ -41,7 +41,17 @@ pub(crate) fn wait_until_ready(address: SocketAddr, path: &str) {
 /// Sends text frames, and returns everything received until `last` appears or the connection
 /// closes.
 pub(crate) fn exchange_frames(address: SocketAddr, frames: &[&str], last: &str) -> String {
-    let headers = format!("{UPGRADE_HEADERS}{KEY_HEADER}Sec-WebSocket-Version: 13\r\n");
+    exchange_frames_with_headers(address, "", frames, last)
+}
+
+/// Like [`exchange_frames`], with additional header lines in the handshake.
+pub(crate) fn exchange_frames_with_headers(
+    address: SocketAddr,
+    headers: &str,
+    frames: &[&str],
+    last: &str,
+) -> String {
+    let headers = format!("{headers}{UPGRADE_HEADERS}{KEY_HEADER}Sec-WebSocket-Version: 13\r\n");
     let mut stream = open_request(address, "GET /ws", &headers).unwrap();
     let mut heard = String::new();
     let mut hear = |stream: &mut TcpStream, text: &str| {

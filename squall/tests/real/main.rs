@@ -25,6 +25,7 @@ mod causes;
 mod certificates;
 mod chat;
 mod chat_access;
+mod chat_safety;
 mod cluster;
 #[cfg(target_os = "linux")]
 mod confined_run;

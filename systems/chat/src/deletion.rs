@@ -1,5 +1,7 @@
-//! Deletion of single messages. A deleted message keeps its sequence number and loses its content.
-//! Each deletion is also posted to a hidden room, from which the servers learn of it.
+//! Deletion of messages by an administrator.
+//!
+//! A single deleted message keeps its sequence number and loses its content. Each such
+//! deletion is also posted to a hidden room, from which the servers learn of it.
 
 use crate::messages::Command;
 
@@ -9,6 +11,10 @@ pub(crate) const DELETION_EDITION: u64 = 4;
 pub(crate) const DELETIONS_ROOM: &str = "@\0deletions";
 /// Precedes the sequence number in place of a user's name, which cannot contain a zero byte.
 const DELETE_PREFIX: &str = "\0delete ";
+/// Takes the place of a user's name when an administrator clears a room.
+pub(crate) const ADMINISTRATOR: &str = "\0administrator";
+/// The feature level at which members let an administrator clear any room.
+const CLEAR_LEVEL: u32 = 5;
 
 impl Command {
     /// Returns the command that deletes a message, from edition 4 on. It returns
@@ -16,6 +22,21 @@ impl Command {
     #[must_use]
     pub fn delete(room: &str, sequence: u64) -> Self {
         Self::Clear { room: room.to_owned(), user: format!("{DELETE_PREFIX}{sequence}") }
+    }
+
+    /// Returns the command with which an administrator deletes all messages in a room. It returns
+    /// [`ChatResponse::Done`](crate::ChatResponse::Done).
+    #[must_use]
+    pub fn clear(room: &str) -> Self {
+        Self::Clear { room: room.to_owned(), user: ADMINISTRATOR.to_owned() }
+    }
+
+    /// Returns the feature level that members need to apply this command.
+    pub(crate) fn feature_level(&self) -> u32 {
+        match self {
+            Self::Clear { user, .. } if user == ADMINISTRATOR => CLEAR_LEVEL,
+            _ => 0,
+        }
     }
 }
 

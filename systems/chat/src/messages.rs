@@ -59,9 +59,8 @@ pub enum Command {
     },
     /// Posts a message. Returns [`ChatResponse::Said`].
     Say(NewMessage),
-    /// Deletes all messages in a room, at the request of the sender of its first message. Returns
-    /// [`ChatResponse::Done`]. Members at edition 0 cannot decode this command; see
-    /// [`RoomPage::edition`].
+    /// Deletes messages; see [`Command::clear`] and [`Command::delete`]. In the logs of earlier
+    /// releases, `user` may also be the sender of the room's first message, who cleared it.
     Clear {
         /// The room.
         room: String,

@@ -36,7 +36,7 @@ pub(crate) struct Room {
     last_seen: Table<Arc<str>, u64>,
     /// Version counter, incremented whenever the names in `users` or `typing` change.
     pub(crate) presence_version: u64,
-    /// The sender of the first message, who may clear the history.
+    /// The sender of the first message, who could clear the history in earlier releases.
     pub(crate) creator: Option<Arc<str>>,
 }
 

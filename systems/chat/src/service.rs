@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 use squall_node::{Form, Launcher, Refusal, Wire, WireError, code};
-use squall_replica::{Options, Replicated, Service, StateOperation};
+use squall_replica::{Options, Replicated, Service, StateOperation, needs_upgrade};
 
 use crate::{Chat, ChatResponse, Command, Query, SERVERS_TOPIC, room_topic};
 
@@ -89,6 +89,16 @@ impl Service for ChatService {
 
     fn may_free_space(request: &ServiceMessage) -> bool {
         !matches!(request, ServiceMessage::Command(Command::Say(_)))
+    }
+
+    /// An older leader would log a command without checking its level.
+    fn adapt_to_feature_level(request: &mut ServiceMessage, level: u32) -> Result<(), Refusal> {
+        match request {
+            ServiceMessage::Command(command) if command.feature_level() > level => {
+                Err(needs_upgrade())
+            }
+            _ => Ok(()),
+        }
     }
 
     fn answer(answer: ChatResponse) -> ServiceMessage {

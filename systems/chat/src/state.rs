@@ -8,7 +8,7 @@ use squall_node::binary::put_bytes;
 use squall_node::{Refusal, View, WireError, code, hash_bytes, hash_text, mix};
 use squall_replica::{ApplyContext, SnapshotSource, State, Table, not_yet};
 
-use crate::deletion::{DELETION_EDITION, DELETIONS_ROOM, parse_deletion_sequence};
+use crate::deletion::{ADMINISTRATOR, DELETION_EDITION, DELETIONS_ROOM, parse_deletion_sequence};
 use crate::memory_limit::{HISTORY_BYTES_MAX, HISTORY_BYTES_TARGET, room_size_cap};
 use crate::messages::{ChatResponse, Command, NewMessage, Query, RoomPage};
 use crate::names::{
@@ -262,9 +262,17 @@ impl Chat {
         Ok(ChatResponse::Done)
     }
 
-    /// Deletes all messages in a room. A shared name does not count as proof that the user is the
-    /// founder.
-    fn clear_room(&mut self, name: &str, user: &str) -> Result<ChatResponse, Refusal> {
+    /// Deletes all messages in a room, if it has ever had any.
+    fn clear_room(&mut self, name: &str) -> Result<ChatResponse, Refusal> {
+        if self.rooms.get(name).is_some_and(|(_, room)| room.oldest > 0) {
+            self.with_room(name, Room::clear)?;
+        }
+        Ok(ChatResponse::Done)
+    }
+
+    /// Applies an entry of an earlier release, in which a room's founder could clear it. A shared
+    /// name does not count as proof that the user is the founder.
+    fn clear_room_as_founder(&mut self, name: &str, user: &str) -> Result<ChatResponse, Refusal> {
         let founder = self.rooms.get(name).and_then(|(_, room)| room.creator.as_deref());
         if founder != Some(user) || self.names.secret(user) == Some(0) {
             let text = "only the sender of a room's first message may clear it";
@@ -381,9 +389,14 @@ impl State for Chat {
                 Some(sequence) if self.behavior.edition >= DELETION_EDITION => {
                     self.delete_message(room, sequence)
                 }
-                _ => self.clear_room(room, user),
+                _ if user == ADMINISTRATOR => self.clear_room(room),
+                _ => self.clear_room_as_founder(room, user),
             },
         }
+    }
+
+    fn feature_level(command: &Command) -> u32 {
+        command.feature_level()
     }
 
     fn can_batch(_: &Command) -> bool {

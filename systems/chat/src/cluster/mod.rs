@@ -36,5 +36,7 @@ fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failur
     let announced = start.announced.unwrap_or_else(|| address.to_string());
     let place = crate::server::ClientAddresses { address, announced };
     let access = (start.entry, &start.jwt_secrets[..]);
-    crate::server::run(start.options, place, access, stop::flag(), ready).map_err(serve_failure)
+    let administrators = crate::server::Administrators::from_environment()?;
+    crate::server::run(start.options, place, access, administrators, stop::flag(), ready)
+        .map_err(serve_failure)
 }

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use axum::extract::{Query, Request, State};
-use axum::http::StatusCode;
 use axum::http::header::{AUTHORIZATION, WWW_AUTHENTICATE};
+use axum::http::{HeaderMap, StatusCode};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use jsonwebtoken::crypto::{CryptoProvider, JwtVerifier, KeyUtils};
@@ -126,6 +126,12 @@ impl Authenticator {
     }
 }
 
+/// Returns the password or token in `Authorization: Bearer`.
+pub(super) fn bearer_credential(headers: &HeaderMap) -> Option<&str> {
+    let (scheme, credential) = headers.get(AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
+    scheme.eq_ignore_ascii_case("bearer").then_some(credential)
+}
+
 #[derive(Deserialize)]
 struct AuthParams {
     access_token: String,
@@ -138,10 +144,7 @@ pub(super) async fn authenticate(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let header = request.headers().get(AUTHORIZATION).and_then(|it| it.to_str().ok());
-    let bearer =
-        header.and_then(|it| it.split_once(' ')).filter(|it| it.0.eq_ignore_ascii_case("bearer"));
-    let bearer = bearer.map(|(_, credential)| credential.to_owned());
+    let bearer = bearer_credential(request.headers()).map(str::to_owned);
     if bearer
         .as_ref()
         .zip(gate.password_check.as_ref())

@@ -17,6 +17,7 @@ use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep, timeout};
 
 use self::deferred::DeferredRequests;
 use super::access::User;
+use super::administrators::{NOT_AN_ADMINISTRATOR, Role};
 use super::frames::{self, Dialect, GUEST_PREFIX, PRIVATE_PREFIX, PresenceList, Request};
 use super::hub::{ChatHub, RoomFeed, SMALL_ROOM_USERS, now_ms};
 use crate::service::ServiceMessage;
@@ -73,6 +74,7 @@ struct Client {
     user: Arc<str>,
     /// The user that the client's token names, if it has one.
     signed_in: Option<Box<User>>,
+    role: Role,
     deferred: DeferredRequests,
     dialect: Dialect,
     subscriptions: Vec<Subscription>,
@@ -105,6 +107,7 @@ pub(super) fn run(
     socket: WebSocket,
     id: String,
     user: Option<User>,
+    role: Role,
 ) -> impl Future<Output = ()> {
     let (post_results, mut said) = mpsc::unbounded_channel();
     let mut client = Client {
@@ -115,6 +118,7 @@ pub(super) fn run(
             .map_or_else(|| format!("{GUEST_PREFIX}{}", &id[..8]), |it| it.name.clone())
             .into(),
         signed_in: user.map(Box::new),
+        role,
         deferred: DeferredRequests::default(),
         dialect: Dialect::default(),
         subscriptions: Vec::new(),
@@ -365,24 +369,12 @@ impl Client {
     }
 
     async fn clear_room(&mut self, room: String) -> ConnectionResult {
-        if self.signed_in.as_ref().is_some_and(|user| !user.admin) {
-            return self.send_error("Only an administrator may delete messages", "forbidden").await;
+        if self.role != Role::Administrator {
+            return self.send_error(NOT_AN_ADMINISTRATOR, "forbidden").await;
         }
-        match self.hub.read_page(&room, None, 0).await {
-            Ok(part) if part.edition > 0 => {}
-            Ok(_) => {
-                let text = "Not all members support this yet";
-                return self.send_error(text, "unavailable").await;
-            }
-            Err(refusal) => return self.send_error(&refusal.text, "unavailable").await,
-        }
-        let clear = Command::Clear { room: room.clone(), user: self.user.to_string() };
-        match self.hub.execute(clear).await {
+        match self.hub.execute(Command::clear(&room)).await {
             Ok(_) => self.send_json(&frames::history_frame(&room, &[], self.dialect)).await,
-            Err(refusal) => {
-                let code = if refusal.is_state_error() { "forbidden" } else { "unavailable" };
-                self.send_error(&refusal.text, code).await
-            }
+            Err(refusal) => self.send_error(&refusal.text, "unavailable").await,
         }
     }
 

@@ -8,6 +8,7 @@ mod frames;
 mod connection;
 
 mod access;
+mod administrators;
 mod routes;
 mod tokens;
 
@@ -25,6 +26,7 @@ use squall_tcp::{Handle, Member, MemberList, MembershipState, NoProtocol, Option
 use squall_web::AccessControl;
 
 use self::access::Authenticator;
+pub(crate) use self::administrators::Administrators;
 use self::hub::ChatHub;
 use crate::service::ChatService;
 use crate::state::GROUP_SIZE_SHIFT;
@@ -80,7 +82,7 @@ pub fn serve_at(
     ready: impl FnOnce(Handle),
 ) -> Result<(), ServeError> {
     let mut ready = Some(ready);
-    run(options, place, (entry, &[]), stop, &mut |handle| {
+    run(options, place, (entry, &[]), Administrators::Nobody, stop, &mut |handle| {
         if let Some(ready) = ready.take() {
             ready(handle);
         }
@@ -93,6 +95,7 @@ pub(crate) fn run(
     options: Options,
     place: ClientAddresses,
     (mut entry, jwt_secrets): (AccessControl, &[String]),
+    administrators: Administrators,
     stop: &AtomicBool,
     ready: &mut dyn FnMut(Handle),
 ) -> Result<(), ServeError> {
@@ -110,10 +113,11 @@ pub(crate) fn run(
     let is_own = move |origin: &str| own.as_ref().is_some_and(|own| own(origin));
     entry.pages = Some(Arc::new(move |origin| known.is_member_origin(origin) || is_own(origin)));
     spawn_address_announcer(Arc::clone(&hub), place.announced);
-    let is_protected = entry.knows.is_some();
+    let administrators =
+        if entry.knows.is_some() { Administrators::AllAdmitted } else { administrators };
     let gate =
         (!jwt_secrets.is_empty()).then(|| Authenticator::new(entry.knows.take(), jwt_secrets));
-    let routers = (routes::routes(hub, gate, is_protected), health_routes(member.handle()));
+    let routers = (routes::routes(hub, gate, administrators), health_routes(member.handle()));
     serve_web_with_public_routes(member, place.address, routers, entry, stop, ready)
 }
 

@@ -20,6 +20,7 @@ use squall_node::{Refusal, code};
 use squall_web::{Error, Json, Limits, Query};
 
 use super::access::{Authenticator, User, authenticate};
+use super::administrators::{Administrators, NOT_AN_ADMINISTRATOR, Role};
 use super::connection;
 use super::frames::{self, Dialect};
 use super::hub::{ChatHub, now_ms};
@@ -36,12 +37,11 @@ const SECURITY_POLICY: &str = "default-src 'none'; script-src 'self'; style-src 
                       data:; base-uri 'none'; form-action 'none'";
 
 /// Returns the routes. A `gate` leaves the scripts and the style sheet public.
-pub(super) fn routes(hub: Arc<ChatHub>, gate: Option<Authenticator>, is_protected: bool) -> Router {
-    let no_administrator = "Messages can be deleted only if the chat has --passwords";
-    let deletion = match is_protected {
-        true => delete(delete_message),
-        false => delete(move || async move { Error::new(StatusCode::FORBIDDEN, no_administrator) }),
-    };
+pub(super) fn routes(
+    hub: Arc<ChatHub>,
+    gate: Option<Authenticator>,
+    administrators: Administrators,
+) -> Router {
     let file = |kind: &'static str, text: &'static str| {
         get(move || async move { static_response(kind, text) })
     };
@@ -51,7 +51,8 @@ pub(super) fn routes(hub: Arc<ChatHub>, gate: Option<Authenticator>, is_protecte
         .route("/proof", get(serve_token_iframe))
         .route("/rooms", get(list_rooms))
         .route("/rooms/{room}/messages", get(list_messages).post(post_message))
-        .route("/rooms/{room}/messages/{sequence}", deletion);
+        .route("/rooms/{room}/messages/{sequence}", delete(delete_message))
+        .layer(Extension(administrators));
     if let Some(gate) = gate {
         router = router.layer(from_fn_with_state(Arc::new(gate), authenticate));
     }
@@ -92,6 +93,7 @@ async fn member_csp_sources(hub: &ChatHub, scheme: &str) -> String {
 /// only to members of this group.
 async fn serve_home(
     State(hub): State<Arc<ChatHub>>,
+    Extension(administrators): Extension<Administrators>,
     user: Option<Extension<User>>,
     headers: HeaderMap,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
@@ -102,12 +104,14 @@ async fn serve_home(
         return Error::new(StatusCode::SERVICE_UNAVAILABLE, "Random number generator unavailable")
             .into_response();
     };
+    let user = user.map(|Extension(user)| user);
+    let role = administrators.role(user.as_ref(), &headers);
     match upgrade {
         Ok(upgrade) => upgrade
             .max_message_size(FRAME_BYTES_MAX)
             .max_frame_size(FRAME_BYTES_MAX)
             .read_buffer_size(READ_BYTES)
-            .on_upgrade(move |socket| connection::run(hub, socket, id, user.map(|it| it.0))),
+            .on_upgrade(move |socket| connection::run(hub, socket, id, user, role)),
         // RFC 6455, section 4.2.2.
         Err(WebSocketUpgradeRejection::InvalidWebSocketVersionHeader(_)) => {
             let error = Error::new(StatusCode::UPGRADE_REQUIRED, "Unsupported WebSocket version");
@@ -217,14 +221,16 @@ async fn post_message(
     Ok(Json(response))
 }
 
-/// Deletes a message. A user needs the claim `admin`.
+/// Deletes a message, if the client is an administrator.
 async fn delete_message(
     State(hub): State<Arc<ChatHub>>,
     Path((room, sequence)): Path<(String, String)>,
+    Extension(administrators): Extension<Administrators>,
     user: Option<Extension<User>>,
+    headers: HeaderMap,
 ) -> Result<Json<Value>, Error> {
-    if user.is_some_and(|user| !user.admin) {
-        return Err(Error::new(StatusCode::FORBIDDEN, "Only an administrator may delete messages"));
+    if administrators.role(user.as_deref(), &headers) != Role::Administrator {
+        return Err(Error::new(StatusCode::FORBIDDEN, NOT_AN_ADMINISTRATOR));
     }
     frames::check_room(&room).map_err(|why| Error::new(StatusCode::BAD_REQUEST, why))?;
     let sequence: u64 = sequence.parse().map_err(|_| Error::not_found())?;

@@ -2,13 +2,14 @@
 
 mod thresholds;
 
+use squall_chat::service::{ChatService, ServiceMessage};
 use squall_chat::{
     Chat, ChatResponse, Command, EDITION, GUEST_MS, HISTORY_BYTES_MAX, NewMessage, Query,
     ROOMS_MAX, RoomPage, SILENT_MS,
 };
 use squall_node::{Bytes, Refusal, binary::put_bytes};
 use squall_raft::Index;
-use squall_replica::{ApplyContext, SnapshotSource, State};
+use squall_replica::{ApplyContext, Service, SnapshotSource, State};
 
 /// A chat state machine, with a simulated log index and clock.
 #[derive(Default)]
@@ -251,7 +252,21 @@ fn history_is_evicted_from_the_largest_room() {
 }
 
 #[test]
-fn room_founder_can_clear_it() {
+fn an_administrator_clears_a_room_only_once_all_members_support_it() {
+    let mut request = ServiceMessage::Command(Command::clear("lobby"));
+    assert!(ChatService::adapt_to_feature_level(&mut request, 4).is_err());
+
+    let mut group = TestChat::default();
+    group.apply(&post_command("lobby", "one")).unwrap();
+    for room in ["lobby", "absent"] {
+        group.apply(&Command::clear(room)).unwrap();
+    }
+    assert_eq!(group.read_page(None).messages, []);
+    assert_eq!(group.rooms(), ["lobby"]);
+}
+
+#[test]
+fn a_founders_clear_in_an_old_log_still_applies() {
     let mut group = TestChat::default();
     group.apply(&serve_command(true)).unwrap();
     group.apply(&claim_command("ada", false)).unwrap();

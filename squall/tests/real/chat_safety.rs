@@ -1,0 +1,43 @@
+//! Requests that must not make the chat lose or reveal a message.
+
+use std::net::SocketAddr;
+
+use serde_json::{Value, json};
+
+use crate::http_requests::{exchange_frames_with_headers, send, wait_until_ready};
+use crate::members::Cluster;
+
+const ROOM: &str = "/rooms/lobby/messages";
+
+fn messages(chat: SocketAddr) -> Vec<Value> {
+    let (_, page) = send(chat, &format!("GET {ROOM}"), "").unwrap();
+    page["messages"].as_array().unwrap().iter().map(|message| message["content"].clone()).collect()
+}
+
+#[test]
+fn the_first_poster_cannot_erase_a_room_but_an_administrator_can() {
+    let mut cluster = Cluster::for_system("chat", 1);
+    let mut command = cluster.shell.command(&cluster.command_line(0, ""));
+    command.env("CHAT_ADMIN_PASSWORD", "correct-horse-battery");
+    cluster.start_with_command(0, command);
+    let chat = cluster.addresses()[0];
+    wait_until_ready(chat, "/rooms");
+
+    let hello = r#"{"type":"hello","user":"ada","token":"hers"}"#;
+    let join = r#"{"type":"join","room":"lobby"}"#;
+    let post = r#"{"type":"message","data":{"room":"lobby","content":"first","clientMsgId":"1"}}"#;
+    let clear = r#"{"type":"clear_history","room":"lobby"}"#;
+    exchange_frames_with_headers(chat, "", &[hello, join, post], r#""ack""#);
+    for headers in ["", "Authorization: Bearer wrong-horse-battery\r\n"] {
+        let heard = exchange_frames_with_headers(chat, headers, &[hello, clear], "forbidden");
+        assert!(heard.contains("forbidden"), "{heard}");
+        assert_eq!(send(chat, &format!("DELETE {ROOM}/1"), headers).unwrap().0, 403);
+    }
+    assert_eq!(messages(chat), ["first"]);
+
+    let headers = "Authorization: Bearer correct-horse-battery\r\n";
+    exchange_frames_with_headers(chat, headers, &[clear], r#""history""#);
+    assert_eq!(messages(chat), [""; 0]);
+    let later = json!({ "sender": "ben", "content": "second" });
+    assert_eq!(send(chat, &format!("POST {ROOM} {later}"), "").unwrap().1["sequence"], 2);
+}
