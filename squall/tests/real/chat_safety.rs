@@ -4,7 +4,9 @@ use std::net::SocketAddr;
 
 use serde_json::{Value, json};
 
-use crate::http_requests::{exchange_frames_with_headers, send, wait_until_ready};
+use crate::http_requests::{
+    exchange_frames, exchange_frames_with_headers, send, start_single_member, wait_until_ready,
+};
 use crate::members::Cluster;
 
 const ROOM: &str = "/rooms/lobby/messages";
@@ -27,7 +29,7 @@ fn the_first_poster_cannot_erase_a_room_but_an_administrator_can() {
     let join = r#"{"type":"join","room":"lobby"}"#;
     let post = r#"{"type":"message","data":{"room":"lobby","content":"first","clientMsgId":"1"}}"#;
     let clear = r#"{"type":"clear_history","room":"lobby"}"#;
-    exchange_frames_with_headers(chat, "", &[hello, join, post], r#""ack""#);
+    exchange_frames(chat, &[hello, join, post], r#""ack""#);
     for headers in ["", "Authorization: Bearer wrong-horse-battery\r\n"] {
         let heard = exchange_frames_with_headers(chat, headers, &[hello, clear], "forbidden");
         assert!(heard.contains("forbidden"), "{heard}");
@@ -40,4 +42,28 @@ fn the_first_poster_cannot_erase_a_room_but_an_administrator_can() {
     assert_eq!(messages(chat), [""; 0]);
     let later = json!({ "sender": "ben", "content": "second" });
     assert_eq!(send(chat, &format!("POST {ROOM} {later}"), "").unwrap().1["sequence"], 2);
+}
+
+#[test]
+fn a_different_message_with_a_used_id_is_not_acknowledged() {
+    let (_cluster, chat) = start_single_member("chat", "/rooms");
+    let post = |content: &str| {
+        let message = json!({ "sender": "ada", "content": content, "clientMsgId": "1" });
+        send(chat, &format!("POST {ROOM} {message}"), "").unwrap().0
+    };
+    assert_eq!([post("one"), post("one"), post("two")], [200, 200, 409]);
+    assert_eq!(messages(chat), ["one"]);
+}
+
+#[test]
+fn a_stranger_cannot_replay_the_private_messages_of_a_shared_name() {
+    let (_cluster, chat) = start_single_member("chat", "/rooms");
+    let join = r#"{"type":"join","username":"ben","last_seq":0}"#;
+    let private =
+        |content: &str| json!({ "type": "private", "to": "ben", "content": content }).to_string();
+    assert!(exchange_frames(chat, &[join, &private("earlier")], "earlier").contains("earlier"));
+
+    // Private messages arrive in order, so a replay would precede the new one.
+    let heard = exchange_frames(chat, &[join, &private("later")], "later");
+    assert!(heard.contains("later") && !heard.contains("earlier"), "{heard}");
 }

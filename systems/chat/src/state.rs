@@ -234,7 +234,21 @@ impl Chat {
         self.posted_count += u64::from(is_new);
         self.shared_sequence = self.shared_sequence.max(sequence);
         self.topics.push(room_topic(&post.room));
+
+        // Only the response depends on this check, so all versions reach the same state.
+        if !is_new && behavior.disabled_rule.is_none() && !self.is_retry(post, sequence) {
+            let text = "this clientMsgId belongs to a different message";
+            return Err(refusal(code::KEY_ALREADY_EXISTS, text));
+        }
         Ok(ChatResponse::Said { sequence })
+    }
+
+    /// Returns whether a post can be a retry of the stored message with the same id. A deleted
+    /// message has no content to compare.
+    fn is_retry(&self, post: &NewMessage, sequence: u64) -> bool {
+        let room = self.rooms.get(&post.room[..]);
+        let stored = room.and_then(|(_, room)| room.messages.get(&sequence));
+        stored.is_none_or(|(_, stored)| stored.content.is_empty() || stored.content == post.content)
     }
 
     fn claim_name(

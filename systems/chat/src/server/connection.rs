@@ -410,6 +410,7 @@ impl Client {
             Err(refusal) => {
                 let code = match refusal.code {
                     code::KEY_DOES_NOT_EXIST => "no_such_user",
+                    code::KEY_ALREADY_EXISTS => "id_reused",
                     _ if refusal.is_state_error() => "refused",
                     _ if refusal.is_definite() => "unavailable",
                     // The outcome is unknown. The client can safely retry with the same id.

@@ -27,6 +27,8 @@ impl Client {
         }
         // Some existing names predate the current naming rules.
         let is_owned = self.dialect == Dialect::Full || !token.is_empty();
+        // Anyone can use a name without an owner, so earlier private messages are not replayed.
+        let last = last.filter(|_| is_owned);
         let name = user.trim().to_owned();
         let unfit = frames::validate_name(&name, is_owned).err();
         let Ok(token) = (if token.is_empty() { tokens::random_token::<16>() } else { Ok(token) })
