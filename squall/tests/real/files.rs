@@ -109,7 +109,7 @@ fn a_file_outlives_the_member_that_received_it() {
         download = post(1, "download", file);
         download.is_some()
     });
-    assert_eq!(download.unwrap(), format!("read demo/{file} (its MD5 matches)"));
+    assert_eq!(download.unwrap(), format!("read squall-samples/{file} (its MD5 matches)"));
 
     // A rescue accepts a directory with only shards, unless they are another cluster's.
     wait_until("the shards have an owner", || cluster.shell.path("files/n1/shards/INDEX").exists());

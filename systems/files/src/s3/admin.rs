@@ -1,7 +1,8 @@
 //! The routes below `/_squall/`, which is not a valid bucket name.
 //!
 //! `status` and `scrub` are for operators. The others serve the cluster page, and exist only on a
-//! member with the default credentials, whose data anyone on this machine can already delete.
+//! member with the default credentials, whose data anyone on this machine can already delete. They
+//! damage only the sample files that they have uploaded themselves.
 
 use std::fs;
 
@@ -23,7 +24,12 @@ use super::{Reply, Server, buckets, get};
 
 pub(super) const BUCKET: &str = "_squall";
 /// The bucket for the page's uploads.
-const DEMO_BUCKET: &str = "demo";
+const SAMPLE_BUCKET: &str = "squall-samples";
+/// Starts the [`Object::token`] of a sample file. No client can set it, since a header cannot
+/// contain a zero byte, and a copy does not inherit it.
+const SAMPLE_TOKEN_PREFIX: &str = "\0sample ";
+/// Number of files per page when the samples are listed.
+const LISTED_MAX: usize = 1_000;
 const SAMPLE_BYTES: usize = 300_000;
 /// Maximum number of files on the page.
 const SHOWN_MAX: usize = 6;
@@ -64,13 +70,13 @@ pub(super) async fn handle_scrub(server: &Server) -> Reply {
 /// Serves the routes of the cluster page.
 pub(super) async fn handle_demo(server: &Server, call: &S3Request<'_>) -> Reply {
     let name = call.parameter("name").unwrap_or_default();
-    let path = if name.contains('/') { name.to_owned() } else { format!("{DEMO_BUCKET}/{name}") };
+    let path = if name.contains('/') { name.to_owned() } else { format!("{SAMPLE_BUCKET}/{name}") };
     let result = match (call.head.method.as_str(), call.key.as_str()) {
         ("GET", "shards") => sample_shards(server).await?,
         ("POST", "upload") if !name.is_empty() => demo_upload(server, path).await?,
         ("POST", "download") => demo_download(server, path).await?,
         ("POST", "flip") => corrupt_shard(server, path).await?,
-        ("POST", "wipe") => wipe_shards(server).await,
+        ("POST", "wipe") => wipe_shards(server).await?,
         _ => return Err(Error::not_implemented("This operation")),
     };
     Ok(Json(result).into_response())
@@ -89,7 +95,7 @@ async fn status_json(server: &Server) -> Value {
 /// Returns the state of the shards of the first extent of a few files.
 async fn sample_shards(server: &Server) -> Result<Value, Error> {
     let (mut names, mut files) = (buckets::list_page(server, Query::Buckets).await?.0, Vec::new());
-    names.sort_by_key(|bucket| bucket.key != DEMO_BUCKET);
+    names.sort_by_key(|bucket| bucket.key != SAMPLE_BUCKET);
     for Entry { key: bucket, .. } in names.into_iter().take(SHOWN_MAX) {
         let listing = Listing {
             bucket: bucket.clone(),
@@ -126,8 +132,12 @@ async fn describe_shard(server: &Server, member: u8, name: ShardName) -> Value {
 }
 
 async fn demo_upload(server: &Server, path: String) -> Result<Value, Error> {
+    if path.split('/').next() != Some(SAMPLE_BUCKET) {
+        return Err(Error::invalid_request(format!("Sample files belong in {SAMPLE_BUCKET}")));
+    }
+
     // If this fails for any reason but an existing bucket, so does the upload.
-    server.store.execute(Command::CreateBucket(DEMO_BUCKET.to_owned(), now_ms())).await.ok();
+    server.store.execute(Command::CreateBucket(SAMPLE_BUCKET.to_owned(), now_ms())).await.ok();
     if get::find_object(server, path.clone()).await.is_ok() {
         return Err(Error::invalid_request(format!("{path} already exists")));
     }
@@ -137,6 +147,7 @@ async fn demo_upload(server: &Server, path: String) -> Result<Value, Error> {
     let object = Object {
         etag: HEXLOWER.encode(&Md5::digest(&bytes)),
         modified_ms: now_ms(),
+        token: Some(format!("{SAMPLE_TOKEN_PREFIX}{}", random.next_u64())),
         ..Object::default()
     };
     let mut upload = server.store.upload().await?;
@@ -163,10 +174,11 @@ async fn demo_download(server: &Server, path: String) -> Result<Value, Error> {
 }
 
 async fn corrupt_shard(server: &Server, path: String) -> Result<Value, Error> {
-    let first = get::find_object(server, path.clone()).await?.1.into_iter().next();
-    let mut shards = first.into_iter().flat_map(|(extent, layout)| layout.shards(extent));
-    let own = shards.find(|(member, _)| *member == server.store.config().me);
-    let flipped = own.and_then(|(_, name)| {
+    let Some(own) = own_sample_shards(server, path.clone()).await? else {
+        let why = format!("{path} is not a sample file; only the files from upload can be damaged");
+        return Err(Error::invalid_request(why));
+    };
+    let flipped = own.into_iter().next().and_then(|name| {
         let mut shard = fs::read(server.disk.path(name)).ok()?;
         *shard.first_mut()? ^= 1;
         fs::write(server.disk.path(name), shard).ok()
@@ -175,11 +187,47 @@ async fn corrupt_shard(server: &Server, path: String) -> Result<Value, Error> {
     Ok(json!(format!("corrupted one bit in a shard of {path}")))
 }
 
-async fn wipe_shards(server: &Server) -> Value {
+/// Deletes this member's shards of all sample files.
+async fn wipe_shards(server: &Server) -> Result<Value, Error> {
+    let mut names = Vec::new();
+    for key in list_sample_bucket(server).await? {
+        let own = own_sample_shards(server, format!("{SAMPLE_BUCKET}/{key}")).await?;
+        names.extend(own.unwrap_or_default());
+    }
+
     let disk = std::sync::Arc::clone(&server.disk);
     let count = tokio::task::spawn_blocking(move || {
-        let names = (0..).map_while(|group| disk.list(group)).flatten();
-        names.filter(|name| disk.serve(ShardRequest::Remove(*name), &[]).is_ok()).count()
+        names.iter().filter(|name| disk.serve(ShardRequest::Remove(**name), &[]).is_ok()).count()
     });
-    json!(format!("destroyed all {} shards", count.await.unwrap_or(0)))
+    Ok(json!(format!("destroyed all {} shards of sample files", count.await.unwrap_or(0))))
+}
+
+/// Returns the keys in the bucket of the sample files, which may not exist yet.
+async fn list_sample_bucket(server: &Server) -> Result<Vec<String>, Error> {
+    let mut keys: Vec<String> = Vec::new();
+    let all_buckets = buckets::list_page(server, Query::Buckets).await?.0;
+    let mut has_more = all_buckets.iter().any(|bucket| bucket.key == SAMPLE_BUCKET);
+    while has_more {
+        let listing = Listing {
+            bucket: SAMPLE_BUCKET.to_owned(),
+            after: keys.last().cloned().unwrap_or_default(),
+            limit: LISTED_MAX,
+            ..Listing::default()
+        };
+        let (page, is_truncated) = buckets::list_page(server, Query::List(listing)).await?;
+        keys.extend(page.into_iter().map(|entry| entry.key));
+        has_more = is_truncated;
+    }
+    Ok(keys)
+}
+
+/// Returns this member's shards of a file, or `None` if it is not a sample file.
+async fn own_sample_shards(server: &Server, path: String) -> Result<Option<Vec<ShardName>>, Error> {
+    let (object, layouts) = get::find_object(server, path).await?;
+    if !object.token.is_some_and(|token| token.starts_with(SAMPLE_TOKEN_PREFIX)) {
+        return Ok(None);
+    }
+    let shards = layouts.into_iter().flat_map(|(extent, layout)| layout.shards(extent));
+    let own = shards.filter(|(member, _)| *member == server.store.config().me);
+    Ok(Some(own.map(|(_, name)| name).collect()))
 }
