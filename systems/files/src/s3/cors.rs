@@ -1,8 +1,11 @@
 //! Cross-origin resource sharing (CORS): a bucket's rules, preflights, and the headers of other
 //! responses. The rules tell browsers which pages may read a response. They grant no access.
 
+use std::net::IpAddr;
+
 use axum::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use axum::http::request::Parts;
+use axum::http::{Method, Uri};
 use axum::response::IntoResponse;
 use roxmltree::Node;
 use squall_shards::index::Setting;
@@ -66,6 +69,32 @@ pub(super) async fn handle_preflight(server: &Server, head: &Parts) -> Reply {
 pub(super) async fn response_headers(server: &Server, head: &Parts) -> Option<HeaderMap> {
     let origin = header_text(head, header::ORIGIN)?;
     Cors::load(server, head).await.headers(origin, head.method.as_str(), &[])
+}
+
+/// Refuses a `POST` from a remote web page, unless a rule of the bucket allows it. Browsers send one
+/// without a preflight, and any page can sign it with the default credentials.
+pub(super) async fn check_cross_site_post(server: &Server, head: &Parts) -> Result<(), Error> {
+    let is_exposed = server.credentials.are_default && head.method == Method::POST;
+    if !is_exposed || !head.headers.contains_key(header::ORIGIN) {
+        return Ok(());
+    }
+
+    let is_local = header_text(head, header::ORIGIN).is_some_and(is_local_origin);
+    if is_local || response_headers(server, head).await.is_some() {
+        return Ok(());
+    }
+    Err(Error::access_denied(
+        "With the default credentials, a POST from this origin needs a CORS rule that allows it",
+    ))
+}
+
+/// Returns whether a page was served by this machine.
+fn is_local_origin(origin: &str) -> bool {
+    let Ok(url) = origin.parse::<Uri>() else { return false };
+    let host = url.host().unwrap_or_default().trim_matches(['[', ']']);
+    host == "localhost"
+        || host.ends_with(".localhost")
+        || host.parse::<IpAddr>().is_ok_and(|address| address.is_loopback())
 }
 
 fn header_text(head: &Parts, name: HeaderName) -> Option<&str> {

@@ -136,6 +136,7 @@ pub(crate) fn router(server: Server, health: Router) -> Router {
 
 async fn serve(server: &Server, head: &Parts, body: Body) -> Reply {
     let call = &S3Request::parse(head)?;
+    cors::check_cross_site_post(server, head).await?;
     if call.bucket == admin::BUCKET {
         let (caller, operation) = admin::authenticate_request(server, call)?;
         let payload = Payload::new(call, SignedPayload::NONE, body)?;
