@@ -125,6 +125,39 @@ fn a_file_outlives_the_member_that_received_it() {
 }
 
 #[test]
+fn the_page_damages_only_its_own_sample_files() {
+    let mut cluster = Cluster::for_system("files", 1);
+    start_all(&mut cluster, "");
+    let status = |request: &str| send(cluster.addresses()[0], request, "").unwrap().0;
+    let demo = |route: &str, name: &str| status(&format!("POST /_squall/{route}?name={name}"));
+    wait_until("the member has a leader", || demo("wipe", "") == 200);
+    assert_eq!([demo("upload", "sample"), demo("upload", "photos/sample")], [200, 400]);
+
+    // A presigned URL of version 2, for the default credentials.
+    let signature =
+        "AWSAccessKeyId=squall&Expires=4102444800&Signature=W%2B6cRFpcwkiAu%2BPRuS6NTp6seRY%3D";
+    assert_eq!(status(&format!("PUT /squall-samples/mine?{signature} precious")), 200);
+    assert_eq!([demo("flip", "mine"), demo("flip", "sample"), demo("wipe", "")], [400, 200, 200]);
+    assert_eq!([demo("download", "mine"), demo("download", "sample")], [200, 500]);
+}
+
+#[test]
+fn a_remote_page_cannot_post_a_form_under_the_default_credentials() {
+    let mut cluster = Cluster::for_system("files", 1);
+    start_all(&mut cluster, "");
+    let post = |origin: &str| {
+        send(cluster.addresses()[0], "POST /photos", &format!("Origin: {origin}\r\n")).unwrap().0
+    };
+    for origin in ["https://other.example", "http://localhost.other.example", "null"] {
+        assert_eq!(post(origin), 403, "{origin}");
+    }
+    // A local page gets as far as the form, which is missing.
+    for origin in ["http://localhost:5173", "http://127.0.0.1:8000", "http://[::1]"] {
+        assert_eq!(post(origin), 400, "{origin}");
+    }
+}
+
+#[test]
 fn the_default_credentials_are_only_for_this_machine() {
     let cluster = Cluster::for_system("files", 1);
     let line = cluster.command_line(0, "").replace("--listen 127.0.0.1", "--listen 0.0.0.0");

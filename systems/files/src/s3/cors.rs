@@ -71,8 +71,8 @@ pub(super) async fn response_headers(server: &Server, head: &Parts) -> Option<He
     Cors::load(server, head).await.headers(origin, head.method.as_str(), &[])
 }
 
-/// Refuses a `POST` from a remote web page, unless a rule of the bucket allows it. Browsers send one
-/// without a preflight, and any page can sign it with the default credentials.
+/// Refuses a `POST` from a remote web page, unless a rule of the bucket allows it. Browsers send
+/// one without a preflight, and any page can sign it with the default credentials.
 pub(super) async fn check_cross_site_post(server: &Server, head: &Parts) -> Result<(), Error> {
     let is_exposed = server.credentials.are_default && head.method == Method::POST;
     if !is_exposed || !head.headers.contains_key(header::ORIGIN) {

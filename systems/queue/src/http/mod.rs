@@ -11,8 +11,8 @@
 //! Times are in milliseconds since the Unix epoch, by the clock of the member that handles the
 //! request.
 //!
-//! The routes for tasks also exist below `/samples`, with a separate tube. The demo load and the demo
-//! workers use only those, so sample tasks and real tasks never reach each other's workers.
+//! The routes for tasks also exist below `/samples`, with a separate tube. The demo load and the
+//! demo workers use only those, so sample tasks and real tasks never reach each other's workers.
 
 mod settings;
 

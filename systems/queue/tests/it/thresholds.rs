@@ -6,8 +6,7 @@ use squall_queue::{
     Command, KICKED_MAX, LISTED_MAX, LeaseHolder, Put, Query, Queue, QueueResponse, Reserve,
     SEARCHED_MAX, TICKED_MAX,
 };
-use squall_replica::Service;
-use squall_replica::State;
+use squall_replica::{Service, State};
 
 use crate::client::{TestQueue, owner, put_request, reserve_request};
 use crate::snapshots::snapshot_round_trip;
