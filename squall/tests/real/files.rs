@@ -152,7 +152,8 @@ fn a_remote_page_cannot_post_a_form_under_the_default_credentials() {
         assert_eq!(post(origin), 403, "{origin}");
     }
     // A local page gets as far as the form, which is missing.
-    for origin in ["http://localhost:5173", "http://127.0.0.1:8000", "http://[::1]"] {
+    let own = format!("http://{}", cluster.addresses()[0]);
+    for origin in ["http://localhost", &own, "http://[::1]"] {
         assert_eq!(post(origin), 400, "{origin}");
     }
 }
