@@ -151,6 +151,12 @@ impl<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>> 
         out: &mut Vec<u8>,
     ) -> Option<Message<Command>> {
         match self.inner.answer(client, number, to_inner_response(answer), out)? {
+            // The local replicas may not have all keys.
+            squall_replica::Message::Anyway(read)
+                if reads_all_keys(&read) && client.scope() != KeyScope::Member =>
+            {
+                Some(Message::AllGroups(read))
+            }
             squall_replica::Message::Anyway(read) => Some(Message::Anyway(read)),
             squall_replica::Message::Client(read) => Some(wrap_with_level(client, read)),
             _ => unreachable!("the Redis port sends only client requests"),
