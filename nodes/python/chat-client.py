@@ -54,6 +54,9 @@ class Chat:
         self.receiver = ""
         # The last message that we have, by room: from there on we go on.
         self.last: dict[str, int] = {}
+        # The timestamps of those messages, which show whether a restore has replaced them. The
+        # key of the last private message is empty.
+        self.timestamps: dict[str, int] = {}
         # What nobody has acknowledged, by id. With the same id it can be said again.
         self.waiting: dict[str, dict] = {}
         self.typed: asyncio.Queue[str | None] = asyncio.Queue()
@@ -74,7 +77,8 @@ class Chat:
         async def send(**frame: object) -> None:
             await socket.send(json.dumps(frame))
 
-        await send(type="hello", user=self.user, token=self.token, last_seq=self.last_private)
+        private = {"last_seq": self.last_private, "last_timestamp": self.timestamps.get("")}
+        await send(type="hello", user=self.user, token=self.token, **private)
         for room in {self.room, *self.last}:
             await self.enter(room, send)
         for frame in list(self.waiting.values()):
@@ -91,7 +95,8 @@ class Chat:
 
     async def enter(self, room: str, send: Send) -> None:
         if room in self.last:
-            await send(type="resume", room=room, last_seq=self.last[room])
+            last = {"last_seq": self.last[room], "last_timestamp": self.timestamps.get(room)}
+            await send(type="resume", room=room, **last)
         else:
             await send(type="join", room=room)
 
@@ -153,6 +158,7 @@ class Chat:
                 self.show(data)
             elif frame["type"] == "private":
                 self.last_private = data["sequence"]
+                self.timestamps[""] = data["timestamp"]
                 self.keep()
                 print(
                     f"{visible(data['from'])}, to you alone: {visible(data['content'])}",
@@ -162,6 +168,8 @@ class Chat:
                 self.waiting.pop(data["clientMsgId"], None)
             elif frame["type"] == "error":
                 again = self.waiting.get(data.get("clientMsgId", ""))
+                if data["code"] == "history_replaced" and data["room"] in self.last:
+                    self.last[data["room"]] = data["from"] - 1
                 if data["code"] == "auth":
                     sys.exit(f"{data['message']}: choose another one")
                 if not again and data["code"] == "unavailable":
@@ -182,6 +190,7 @@ class Chat:
         room, sequence = message["room"], message["sequence"]
         if sequence > self.last.get(room, 0):
             self.last[room] = sequence
+            self.timestamps[room] = message["timestamp"]
             user, content = visible(message["user"]), visible(message["content"])
             print(f"#{room} {user}: {content}", flush=True)
 

@@ -11,6 +11,7 @@ import { createInterface } from "node:readline";
 interface Message {
   room: string;
   sequence: number;
+  timestamp: number;
   user: string;
   content: string;
 }
@@ -38,6 +39,9 @@ let room = "lobby";
 let receiver = "";
 // The last message that we have, by room: from there on we go on.
 const last = new Map<string, number>();
+// The timestamps of those messages, which show whether a restore has replaced them. The key of the
+// last private message is empty.
+const timestamps = new Map<string, number>();
 // What nobody has acknowledged, by id. With the same id it can be said again.
 const waiting = new Map<string, object>();
 let socket: WebSocket | undefined;
@@ -50,7 +54,7 @@ function send(frame: object) {
 function enter(name: string) {
   const known = last.get(name);
   if (known === undefined) send({ type: "join", room: name });
-  else send({ type: "resume", room: name, last_seq: known });
+  else send({ type: "resume", room: name, last_seq: known, last_timestamp: timestamps.get(name) });
 }
 
 // Says the oldest message that is not acknowledged. One after the other, they keep their order even
@@ -71,7 +75,7 @@ function connect() {
   const patience = setTimeout(() => current.close(), 2_000);
   current.onopen = () => {
     clearTimeout(patience);
-    send({ type: "hello", user, token, last_seq: lastPrivate });
+    send({ type: "hello", user, token, last_seq: lastPrivate, last_timestamp: timestamps.get("") });
     new Set([room, ...last.keys()]).forEach(enter);
     sayNext();
   };
@@ -93,6 +97,7 @@ function hear({ type, data }: { type: string; data: any }) {
   } else if (type === "message") show(data);
   else if (type === "private") {
     lastPrivate = data.sequence;
+    timestamps.set("", data.timestamp);
     keep();
     console.log(`${visible(data.from)}, to you alone: ${visible(data.content)}`);
   } else if (type === "history") {
@@ -103,6 +108,7 @@ function hear({ type, data }: { type: string; data: any }) {
     sayNext();
     endIfDone();
   } else if (type === "error") {
+    if (data.code === "history_replaced" && last.has(data.room)) last.set(data.room, data.from - 1);
     if (data.code === "auth") {
       console.error(`${data.message}: choose another one`);
       process.exit(1);
@@ -128,9 +134,10 @@ function visible(text: string) {
 }
 
 // Prints a message, unless it was there before.
-function show({ room, sequence, user, content }: Message) {
+function show({ room, sequence, user, content, timestamp }: Message) {
   if (sequence <= (last.get(room) ?? 0)) return;
   last.set(room, sequence);
+  timestamps.set(room, timestamp);
   console.log(`#${room} ${visible(user)}: ${visible(content)}`);
 }
 

@@ -67,3 +67,35 @@ fn a_stranger_cannot_replay_the_private_messages_of_a_shared_name() {
     let heard = exchange_frames(chat, &[join, &private("later")], "later");
     assert!(heard.contains("later") && !heard.contains("earlier"), "{heard}");
 }
+
+#[test]
+fn after_a_restore_a_second_device_is_told_that_its_messages_were_replaced() {
+    let (mut cluster, chat) = start_single_member("chat", "/rooms");
+    let post = |content: &str| {
+        let message = json!({ "sender": "ben", "content": content });
+        assert_eq!(send(chat, &format!("POST {ROOM} {message}"), "").unwrap().0, 200);
+        let (_, page) = send(chat, &format!("GET {ROOM}"), "").unwrap();
+        page["messages"].as_array().unwrap().last().unwrap()["timestamp"].clone()
+    };
+    post("kept");
+    cluster
+        .shell
+        .run(&format!("backup chat.backup --at {}", cluster.members[0].peers))
+        .assert_code(0);
+    let lost = post("lost");
+    cluster.kill(0);
+    cluster.shell.run("restore chat.backup --data restored --members n0").assert_code(0);
+    cluster.start(0, "--data restored");
+    wait_until_ready(chat, "/rooms");
+    let replacement = post("replacement");
+
+    let is_told = |timestamp: &Value| {
+        let hello = r#"{"type":"hello","user":"ada","token":"hers"}"#;
+        let resume = json!({ "type": "resume", "room": "lobby", "last_seq": 2, "last_timestamp": timestamp });
+        exchange_frames(chat, &[hello, &resume.to_string()], "resumed").contains("history_replaced")
+    };
+    assert!(is_told(&lost), "the first device");
+    assert!(!is_told(&replacement), "the first device, once it has the new message");
+    assert!(is_told(&lost), "the second device");
+    assert!(is_told(&Value::Null), "a device that sends no timestamp");
+}

@@ -385,11 +385,9 @@ impl State for Chat {
             Command::Claim { user, secret, is_return } => {
                 self.claim_name(at, user, *secret, *is_return)
             }
-            Command::Move { room, user, server, enters, at_ms } => {
-                self.restore.iter_mut().for_each(|records| records.record_visit(room, user));
-                self.update_presence(room, user, server, *enters, *at_ms)
-                    .map(|()| ChatResponse::Done)
-            }
+            Command::Move { room, user, server, enters, at_ms } => self
+                .update_presence(room, user, server, *enters, *at_ms)
+                .map(|()| ChatResponse::Done),
             Command::Type { room, user, begins } => {
                 if self.rooms.get(&room[..]).is_some()
                     && self.with_room(room, |room| room.set_typing(user, *begins))?

@@ -38,6 +38,14 @@ const HISTORY_BYTES_MAX: usize = 512 << 10;
 /// Upper bound on the size of an encoded message, excluding its content and id.
 const MESSAGE_OVERHEAD_BYTES: usize = 500;
 
+/// The last message of a room that a client has received.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) struct LastSeen {
+    pub(super) sequence: u64,
+    /// Tells the message from one that had the same number before a restore.
+    pub(super) timestamp: Option<u64>,
+}
+
 /// A client request.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Request {
@@ -46,7 +54,7 @@ pub(super) enum Request {
         user: String,
         token: String,
         /// The last private message that the client received.
-        last: Option<u64>,
+        last: Option<LastSeen>,
     },
     Join {
         room: String,
@@ -71,7 +79,7 @@ pub(super) enum Request {
     /// Resumes a subscription after message `last`.
     Resume {
         room: String,
-        last: u64,
+        last: LastSeen,
     },
     /// Requests the users present in a room.
     ListUsers {
@@ -100,7 +108,10 @@ pub(super) fn parse_requests(
     let text = |name: &str| data[name].as_str().unwrap_or_default().to_owned();
     let number = |name: &str| match &data[name] {
         Value::Null => Ok(None),
-        value => value.as_u64().map(Some).ok_or("since and last_seq must be numbers, such as 17"),
+        value => value
+            .as_u64()
+            .map(Some)
+            .ok_or("since, last_seq and last_timestamp must be numbers, such as 17"),
     };
     let kind = value["type"].as_str().unwrap_or_default();
     if ["subscribe", "unsubscribe", "publish", "get_history"].contains(&kind) {
@@ -113,7 +124,8 @@ pub(super) fn parse_requests(
         (Dialect::SingleRoom, _) => Ok(LOBBY.to_owned()),
         (_, room) => check_room(&room).map(|()| room),
     };
-    let last = number("last_seq")?;
+    let timestamp = number("last_timestamp")?;
+    let last = number("last_seq")?.map(|sequence| LastSeen { sequence, timestamp });
     let hello = |name: &str| {
         let (user, token) = (normalize_nfc(&text(name)), text("token"));
         (!user.is_empty()).then_some(Request::Hello { user, token, last })

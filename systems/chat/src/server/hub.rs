@@ -12,7 +12,7 @@ use squall_node::{Refusal, code};
 use squall_tcp::MemberHandle;
 use tokio::sync::Notify;
 
-use super::frames::{Frame, PRIVATE_PREFIX, PresenceList};
+use super::frames::{Frame, LastSeen, PRIVATE_PREFIX, PresenceList};
 use crate::deletion::DELETIONS_ROOM;
 use crate::service::ServiceMessage;
 use crate::{ChatResponse, Command, LISTED_MAX, Message, Query, RoomPage};
@@ -211,17 +211,25 @@ impl ChatHub {
         .await
     }
 
-    /// Returns the last message of the backup if the user's message `last` was lost in a restore.
+    /// Returns the last message of the backup if a restore may have lost the message `last`.
     pub(super) async fn replaced_after(
         &self,
-        (room, user): (&str, &str),
-        last: u64,
+        room: &str,
+        last: LastSeen,
     ) -> Result<Option<u64>, Refusal> {
-        if last == 0 {
+        if last.sequence == 0 {
             return Ok(None);
         }
-        let page = self.query_page(crate::restore::trusted_sequence_query(room, user)).await?;
-        Ok((page.oldest > 0 && page.last < last).then_some(page.last))
+        let backup = self.query_page(crate::restore::trusted_sequence_query(room)).await?;
+        if backup.oldest == 0 || last.sequence <= backup.last {
+            return Ok(None);
+        }
+
+        let stored = self.read_page(room, Some(last.sequence - 1), 1).await?.messages;
+        let is_same = stored.first().is_some_and(|message| {
+            message.sequence == last.sequence && Some(message.at_ms) == last.timestamp
+        });
+        Ok((!is_same).then_some(backup.last))
     }
 
     /// Returns the users in a room, without any messages.

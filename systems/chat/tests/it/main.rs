@@ -371,7 +371,7 @@ fn small_inactive_rooms_are_evicted_for_new_ones() {
 }
 
 #[test]
-fn after_a_restore_a_users_sequence_numbers_are_trusted_once_the_user_has_returned() {
+fn after_a_restore_only_the_sequence_numbers_in_the_backup_are_trusted() {
     let limit = |chat: &TestChat, user: &str| {
         let room = format!("\0restored\0lobby\0{user}");
         match Chat::query(&chat.chat, &Query::Since { room, after: None, changes: 0, most: 0 }) {
@@ -395,5 +395,5 @@ fn after_a_restore_a_users_sequence_numbers_are_trusted_once_the_user_has_return
     assert_eq!(limit(&chat, "ada"), Some(1));
     chat.apply(&Command::Move { room, user, server: "n1".into(), enters: true, at_ms: 2 }).ok();
     let chat = chat.snapshot_round_trip();
-    assert_eq!([limit(&chat, "ada"), limit(&chat, "bob")], [None, Some(1)]);
+    assert_eq!([limit(&chat, "ada"), limit(&chat, "bob")], [Some(1); 2]);
 }

@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::{Client, ConnectionResult, JOIN_MESSAGES, ROOMS_MAX, Subscription};
 use crate::server::frames::{
-    self, ANONYMOUS, Dialect, GUEST_PREFIX, LOBBY, PRIVATE_PREFIX, Request,
+    self, ANONYMOUS, Dialect, GUEST_PREFIX, LOBBY, LastSeen, PRIVATE_PREFIX, Request,
 };
 use crate::server::tokens;
 
@@ -16,7 +16,7 @@ impl Client {
         &mut self,
         user: String,
         token: String,
-        last: Option<u64>,
+        last: Option<LastSeen>,
     ) -> ConnectionResult {
         let is_signed_in = self.signed_in.is_some();
         if is_signed_in && *self.user != *user {
@@ -39,7 +39,7 @@ impl Client {
         let own = format!("{PRIVATE_PREFIX}{name}");
         let claim = async {
             let part = self.hub.read_page(&own, None, 0).await?;
-            let replaced = self.hub.replaced_after((&own, &name), last.unwrap_or(0)).await?;
+            let replaced = self.hub.replaced_after(&own, last.unwrap_or_default()).await?;
             let owner = (&*name, is_owned.then_some(&*token));
             match tokens::claim_name(&self.hub, owner, is_return, part.edition).await {
                 // A signed token outranks the name's own. The claim only registers the name.
@@ -59,7 +59,8 @@ impl Client {
             }
         };
         let has_last = last.is_some();
-        let last = replaced.or(last).map_or(newest, |last| last.min(newest));
+        let last =
+            replaced.or(last.map(|last| last.sequence)).map_or(newest, |last| last.min(newest));
         let is_renamed = *self.user != *name;
         let subscriptions =
             if is_renamed { std::mem::take(&mut self.subscriptions) } else { Vec::new() };
@@ -127,13 +128,13 @@ impl Client {
     }
 
     /// Resumes a room after message `last`, possibly on a different member than before.
-    pub(super) async fn resume(&mut self, room: &str, last: u64) -> ConnectionResult {
+    pub(super) async fn resume(&mut self, room: &str, last: LastSeen) -> ConnectionResult {
         if !self.can_subscribe(room) {
             return self.send_error("Too many rooms", "too_many").await;
         }
         let read = async {
-            let replaced = self.hub.replaced_after((room, &self.user), last).await?;
-            Ok((self.hub.read_page(room, Some(last), 1).await?, replaced))
+            let replaced = self.hub.replaced_after(room, last).await?;
+            Ok((self.hub.read_page(room, Some(last.sequence), 1).await?, replaced))
         };
         let (part, replaced) = match read.await {
             Ok(found) => found,
@@ -142,7 +143,7 @@ impl Client {
             }
         };
         self.report_replacement(room, replaced).await?;
-        let mut cursor = replaced.unwrap_or(last).min(part.last);
+        let mut cursor = replaced.unwrap_or(last.sequence).min(part.last);
         if cursor + 1 < part.oldest {
             let text = "Older messages are no longer available";
             let mut error = frames::error_frame(text, "history_truncated", "", self.dialect);
@@ -164,7 +165,8 @@ impl Client {
         Ok(())
     }
 
-    /// Tells the client that the messages it has after `last_kept`, if any, were lost in a restore.
+    /// Tells the client that the messages it has after `last_kept`, if any, may have been lost in
+    /// a restore.
     async fn report_replacement(&mut self, room: &str, last_kept: Option<u64>) -> ConnectionResult {
         let Some(last_kept) = last_kept else { return Ok(()) };
         let text = "The history was restored from a backup, which lacks the latest messages";
