@@ -68,6 +68,9 @@ pub struct RunArgs {
     /// Do not serve the cluster page.
     #[arg(long, conflicts_with = "page")]
     pub no_page: bool,
+    /// Do not open the page in a browser. Only --bin opens it by default.
+    #[arg(long)]
+    pub no_open: bool,
     /// Reject writes once a member's data uses this much memory, such as 512MiB; deletes still
     /// work. 0 disables the limit [default: a third of the memory allowed by the machine, cgroup or
     /// ulimit].

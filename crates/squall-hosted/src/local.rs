@@ -57,8 +57,8 @@ pub(crate) fn run(program: &Program, args: &RunArgs, port: u16) -> Result<u8, Fa
     let (file, page) = (file.to_string_lossy(), args.page.map(|port| format!("--page={port}")));
     let words = ["squall", "play", "--cluster", &file, "--network=proxies", "--keep-ports"];
     let words = words.into_iter().chain(["--rate=0", "--time-limit=24h"]).chain(page.as_deref());
-    match Cli::try_parse_from(words.chain(args.no_page.then_some("--no-page"))).map(|cli| cli.verb)
-    {
+    let switches = [args.no_page.then_some("--no-page"), args.no_open.then_some("--no-open")];
+    match Cli::try_parse_from(words.chain(switches.into_iter().flatten())).map(|cli| cli.verb) {
         Ok(Some(Verb::Play(args))) => squall_commands::play::run(*args),
         other => unreachable!("the flags are valid: {other:?}"),
     }

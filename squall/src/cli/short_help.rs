@@ -166,8 +166,7 @@ mod tests {
         for (name, groups) in MAIN_ARGUMENTS {
             let ids: Vec<_> = find(name).unwrap().get_arguments().map(Arg::get_id).collect();
             // Not every command has all of these.
-            for (id, _) in groups.concat().iter().filter(|it| !["junit", "no_open"].contains(&it.0))
-            {
+            for (id, _) in groups.concat().iter().filter(|it| it.0 != "junit") {
                 assert!(ids.iter().any(|known| *known == id), "{name}: {id}");
             }
         }

@@ -43,8 +43,8 @@ pub(super) fn run(system: &'static System, args: &RunArgs) -> Result<u8, Failure
         // The member has already printed its error.
         return Ok(code);
     }
-    let mut text =
-        start_page_server(&members, profile, PageArgs { page: args.page, no_page: args.no_page })?;
+    let page = PageArgs { page: args.page, no_page: args.no_page, no_open: args.no_open };
+    let mut text = start_page_server(&members, profile, page)?;
     watch.wait_for_leader(LEADER_TIMEOUT);
     let leader =
         members.describe_leaders().unwrap_or_else(|| "No leader has been elected yet.".to_owned());

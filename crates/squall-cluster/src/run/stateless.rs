@@ -34,6 +34,9 @@ pub struct PageArgs {
     /// Do not serve the cluster page.
     #[arg(long, conflicts_with = "page")]
     pub no_page: bool,
+    /// Do not open the page in a browser. This is the default.
+    #[arg(long)]
+    pub no_open: bool,
 }
 
 #[expect(missing_docs, reason = "clap would show the text in the help")]
