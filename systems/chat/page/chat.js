@@ -82,7 +82,8 @@ const list = new List($('#messages'), (isBelow = false) => {
 /** @type {Map<string, Room>} */ const rooms = new Map();
 let room = asked();
 /** Messages without an acknowledgement, the oldest first. Their ids make it safe to repeat them.
- * @type {Map<string, { room: string, content: string, line: HTMLElement, isKept?: boolean }>} */
+ * @type {Map<string, { room: string, content: string, timestamp: number, line: HTMLElement,
+ *   isKept?: boolean }>} */
 const waiting = new Map();
 let servers = [location.host];
 let at = 0;
@@ -102,7 +103,8 @@ let own = sessionStorage.getItem('user') ?? before[0];
 let guest = '';
 /** The same, once it belongs to this client. */
 let user = own;
-/** The last private message of each name. @type {Record<string, number>} */ const lastPrivate = {};
+/** The last private message of each name. @type {Map<string, number>} */
+const lastPrivate = new Map();
 /** Private messages, to be seen in every room.
  * @type {{ line: HTMLElement, timestamp: number }[]} */
 const whispers = [];
@@ -118,7 +120,8 @@ const address = () => `${scheme}://${servers[at % servers.length]}/ws${signedIn}
 function hello(name = user) {
   wanted = name;
   // All that were said to it alone are shown again when the page is new.
-  send({ type: 'hello', user: name, token: proofOf(name), last_seq: lastPrivate[name] ?? 0 });
+  const token = proofOf(name, !name.startsWith(GUEST) && !signedIn);
+  send({ type: 'hello', user: name, token, last_seq: lastPrivate.get(name) ?? 0 });
 }
 
 /** @param {object} frame */
@@ -219,6 +222,11 @@ function sayNext() {
   const next = [...waiting].find(([, { isKept }]) => !isKept);
   if (!isNamed || !next || next[0] === sending) return;
   sending = next[0];
+  // The user may have left the message's room, which would block all later messages.
+  if (!next[1].room.startsWith('@') && !rooms.has(next[1].room)) {
+    join(next[1].room);
+    showRooms();
+  }
   publish(...next);
 }
 
@@ -247,7 +255,7 @@ const HEARD = /** @type {Record<string, (data: any) => void>} */ ({
     isNamed = true;
     sayNext();
     keepProof(user, data.token, !user.startsWith(GUEST));
-    lastPrivate[user] = data.last_seq;
+    lastPrivate.set(user, data.last_seq);
     showPeople();
     if (user.startsWith(GUEST)) {
       // What it said last may have to be said again after the page was loaded anew.
@@ -282,7 +290,7 @@ const HEARD = /** @type {Record<string, (data: any) => void>} */ ({
     if (name === room) redraw();
   },
   private({ from, content, timestamp, sequence }) {
-    lastPrivate[user] = sequence;
+    lastPrivate.set(user, sequence);
     const made = line({ user: from, content, timestamp, sequence }, 'privately to you');
     made.className = 'private';
     whisper(made, timestamp);
@@ -317,8 +325,8 @@ const HEARD = /** @type {Record<string, (data: any) => void>} */ ({
     if (!isPrivate) return list.remove(sent.line);
     sent.line.className = 'private mine';
     sent.line.lastChild?.replaceWith(element('small', `privately to ${name.slice(1)}`));
-    const timestamp = Date.now();
-    const all = [...sentAlone(), { to: name.slice(1), content: sent.content, timestamp }];
+    const { content, timestamp } = sent;
+    const all = [...sentAlone(), { from: user, to: name.slice(1), content, timestamp }];
     sessionStorage.setItem('sent', JSON.stringify(all.slice(-SENT_MAX)));
   },
   lagged: miss,
@@ -336,7 +344,8 @@ const HEARD = /** @type {Record<string, (data: any) => void>} */ ({
     }
     sent.line.className = 'failed';
     const isOver = !['unknown', 'unavailable', 'not_joined'].includes(code);
-    sent.line.lastChild?.replaceWith(element('small', isOver ? message : 'retrying …'));
+    const state = isOver ? message : 'retrying …';
+    sent.line.lastChild?.replaceWith(element('small', noteFor(sent.room, state)));
     if (isOver) forget(clientMsgId);
     setTimeout(
       () => {
@@ -370,7 +379,7 @@ function whisper(made, timestamp) {
 }
 
 /** What this tab has said to others alone.
- * @returns {{ to: string, content: string, timestamp: number }[]} */
+ * @returns {{ from?: string, to: string, content: string, timestamp: number }[]} */
 const sentAlone = () => JSON.parse(sessionStorage.getItem('sent') ?? '[]');
 
 /** Some messages are gone before this page has got them.
@@ -455,8 +464,23 @@ function forget(id) {
 
 /** Keeps what is not acknowledged for this tab, if its page is loaded anew. */
 function keepWaiting() {
-  const all = [...waiting].map(([id, { room: place, content }]) => [id, place, content]);
+  const all = [...waiting].map(([id, sent]) => [id, sent.room, sent.content, sent.timestamp]);
   sessionStorage.setItem('waiting', JSON.stringify(all));
+}
+
+/** The note beside a message that is not delivered. @param {string} place @param {string} state */
+const noteFor = (place, state) =>
+  place.startsWith('@') ? `privately to ${place.slice(1)}, ${state}` : state;
+
+/** Adds a message to those without an acknowledgement, and returns its line.
+ * @param {string} id @param {string} place @param {string} content @param {number} timestamp */
+function addWaiting(id, place, content, timestamp = Date.now()) {
+  const isPrivate = place.startsWith('@');
+  const made = line({ user: own, content, timestamp, sequence: 0 }, noteFor(place, 'sending …'));
+  made.className = isPrivate ? 'own private' : 'own';
+  if (isPrivate) whispers.push({ line: made, timestamp });
+  waiting.set(id, { room: place, content, timestamp, line: made });
+  return made;
 }
 
 /** @param {Message} message */
@@ -587,18 +611,21 @@ const gap = (gone) => {
 };
 
 /** @param {string} name */
+function join(name) {
+  const known = new Room();
+  rooms.set(name, known);
+  enter(name, known);
+  return known;
+}
+
+/** @param {string} name */
 function open(name) {
   if (name !== room) type(false);
   room = name;
   history.replaceState(null, '', `#${name}`);
   $('#title').textContent = `#${name}`;
   document.title = `#${name} · chat`;
-  let known = rooms.get(name);
-  if (!known) {
-    known = new Room();
-    rooms.set(name, known);
-    enter(name, known);
-  }
+  const known = rooms.get(name) ?? join(name);
   known.unread = 0;
   draw();
   showRooms();
@@ -624,14 +651,8 @@ $('#say').onsubmit = (/** @type {SubmitEvent} */ event) => {
   if (text.startsWith('//')) text = text.slice(1);
   if (!text) return;
   const id = crypto.getRandomValues(new Uint32Array(3)).join('-');
-  const timestamp = Date.now();
-  const note = receiver ? `privately to ${receiver}, sending …` : 'sending …';
-  const made = line({ user: own, content: text, timestamp, sequence: 0 }, note);
-  made.className = receiver ? 'own private' : 'own';
-  list.add(made);
+  list.add(addWaiting(id, receiver ? `@${receiver}` : room, text));
   complain('');
-  if (receiver) whispers.push({ line: made, timestamp });
-  waiting.set(id, { room: receiver ? `@${receiver}` : room, content: text, line: made });
   keepWaiting();
   sayNext();
 };
@@ -683,15 +704,14 @@ $('#talk').onclick = () => {
   });
 };
 
-for (const { to, content, timestamp } of sentAlone()) {
-  const made = line({ user, content, timestamp, sequence: 0 }, `privately to ${to}`);
+for (const { from = user, to, content, timestamp } of sentAlone()) {
+  const made = line({ user: from, content, timestamp, sequence: 0 }, `privately to ${to}`);
   made.className = 'private mine';
   whispers.push({ line: made, timestamp });
 }
-for (const [id, place, content] of JSON.parse(sessionStorage.getItem('waiting') ?? '[]')) {
-  const made = line({ user: own, content, timestamp: Date.now(), sequence: 0 }, 'sending …');
-  made.className = 'own';
-  waiting.set(id, { room: place, content, line: made });
+for (const [id, place, content, time] of JSON.parse(sessionStorage.getItem('waiting') ?? '[]')) {
+  addWaiting(id, place, content, time);
+  if (!place.startsWith('@') && !rooms.has(place)) join(place);
 }
 if (own === before[0]) keepProof(...before, false);
 onhashchange = () => open(asked());

@@ -4,21 +4,40 @@
 /** A member that does not answer for so long has no proof, ms. */
 const PATIENCE_MS = 2_000;
 
-/** What proves that a name belongs to this browser. @type {Record<string, string>} */
-const tokens = JSON.parse(localStorage.getItem('tokens') ?? '{}');
+// Tabs share the storage, so each name has entries of its own, which are read when they are needed.
 
-/** The same of names that no server has confirmed yet: if its answer is lost, the name is ours all
- * the same. @type {Record<string, string>} */
-const drafts = {};
+/** The tokens of this tab's guests, which are not stored. @type {Map<string, string>} */
+const guestTokens = new Map();
 const random = () => crypto.getRandomValues(new Uint32Array(4)).join('-');
 
-/** @param {string} name */
-export const proofOf = (name) => tokens[name] ?? (drafts[name] ??= random());
+/** The token that a server has confirmed for a name. The entry `tokens` holds those of earlier
+ * versions. @param {string} name @returns {string | undefined} */
+export function storedProof(name) {
+  const earlier = new Map(Object.entries(JSON.parse(localStorage.getItem('tokens') ?? '{}')));
+  return localStorage.getItem(`token ${name}`) ?? earlier.get(name);
+}
+
+/** Returns the token for a name. A new one is stored before it is sent: if the server's response is
+ * lost, the name is ours all the same. @param {string} name */
+export function proofOf(name, isForLater = true) {
+  const known = guestTokens.get(name) ?? storedProof(name) ?? localStorage.getItem(`draft ${name}`);
+  if (known) return known;
+
+  const token = random();
+  if (isForLater) localStorage.setItem(`draft ${name}`, token);
+  else guestTokens.set(name, token);
+  return token;
+}
 
 /** @param {string} name @param {string} token */
 export function keepProof(name, token, isForLater = true) {
-  tokens[name] = token;
-  if (isForLater) localStorage.setItem('tokens', JSON.stringify(tokens));
+  if (isForLater) {
+    localStorage.setItem(`token ${name}`, token);
+    localStorage.removeItem(`draft ${name}`);
+    guestTokens.delete(name);
+  } else {
+    guestTokens.set(name, token);
+  }
 }
 
 /** Asks the page of another member. Only pages of members may open it, so it hears only them.
@@ -52,7 +71,7 @@ function askAt(server, name) {
 export async function findProof(name, servers) {
   const others = servers.filter((server) => !server.endsWith(`:${location.port}`));
   const found = await Promise.all(others.map((server) => askAt(server, name)));
-  const token = found.find((it) => it && it !== tokens[name]);
+  const token = found.find((candidate) => candidate && candidate !== storedProof(name));
   if (token) keepProof(name, token);
   return Boolean(token);
 }
