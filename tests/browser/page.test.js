@@ -533,6 +533,7 @@ test('words move the page through time', { skip }, async (t) => {
   await page.fill('#words', 'return');
   await page.press('#words', 'Enter');
   await page.waitForSelector('#answer.wrong >> text=no other timeline');
+  page.once('dialog', (question) => question.accept());
   await say(page, 'kill n3');
   assert.deepEqual([await isKilled('n2'), await isKilled('n3')], [0, 1]);
   await say(page, 'return');

@@ -191,7 +191,7 @@ pub struct Panel {
     /// The panel's style sheet.
     pub style: &'static str,
     /// Fetches the data from the members' first listener, several times per second while a page is
-    /// open. After `None`, the panel keeps its previous data.
+    /// open. After `None` from every member, the page marks the previous data as out of date.
     pub fetch: fn(&mut Client) -> Option<Value>,
 }
 

@@ -48,6 +48,8 @@ const SCRIPTS: &[(&str, &str)] = &[
     part!("run.js"),
     part!("source.js"),
     part!("moment.js"),
+    part!("reports.js"),
+    part!("panel.js"),
     part!("verdict.js"),
     part!("follow.js"),
     part!("state.js"),
@@ -58,9 +60,9 @@ const SCRIPTS: &[(&str, &str)] = &[
     part!("diagram.js"),
     part!("time.js"),
     part!("lanes.js"),
-    part!("panel.js"),
     part!("groups.js"),
     part!("system.js"),
+    part!("controls.js"),
     part!("acts.js"),
     part!("lesson.js"),
     part!("failure.js"),
@@ -144,8 +146,8 @@ mod tests {
 
     /// Size limits for the page's scripts, which should stay readable and are included in every
     /// exported run.
-    const LINES_MAX: usize = 4_100;
-    const BYTES_MAX: usize = 169_000;
+    const LINES_MAX: usize = 4_350;
+    const BYTES_MAX: usize = 180_000;
     const DEBUGGER_BYTES_MAX: usize = 86_000;
 
     /// Returns the top-level name that a line of a module declares, if any.

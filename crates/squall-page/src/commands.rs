@@ -6,6 +6,8 @@ use std::time::Duration;
 
 use squall_history::trace::Line;
 
+use crate::quoting::{split_words, unquote};
+
 /// A parsed user command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Action {
@@ -43,7 +45,7 @@ pub enum Action {
         node: String,
         /// The operation.
         f: String,
-        /// The operation's arguments, as typed.
+        /// The operation's arguments, as typed, with any [quotation marks](crate::quoting).
         args: Vec<String>,
     },
     /// `put 100`: adds this many tasks to a queue.
@@ -212,7 +214,7 @@ impl Action {
     ) -> Result<Self, String> {
         // Accept a leading slash, as in chat commands.
         let phrase = phrase.trim_start().trim_start_matches('/');
-        let words: Vec<&str> = phrase.split_whitespace().collect();
+        let words = split_words(phrase);
         let Some((&verb, rest)) = words.split_first() else {
             return Err(format_examples(nodes, functions));
         };
@@ -343,6 +345,15 @@ fn parse_request(
 ) -> Result<Action, String> {
     let is_at = |word: &&str| word.eq_ignore_ascii_case("at");
     let first = nodes.first().map_or("n1", String::as_str);
+
+    // A key with a faulty quotation would otherwise end at its first space.
+    let mut leading = rest.iter().take(names.len().saturating_sub(1));
+    if let Some(word) = leading.find(|word| word.starts_with('"') && unquote(word).is_none()) {
+        return Err(format!(
+            "invalid quoted text at {word}; close the quotation, and write \\\" and \\\\ within it"
+        ));
+    }
+
     if rest.len() == names.len() && !rest.iter().any(is_at) {
         return Err(format!(
             "missing node; try: {} at {first}",
@@ -500,6 +511,7 @@ mod tests {
             ("set x 7 at n7", "unknown node n7"),
             ("set x 7", "missing node; try: set x 7 at n1"),
             ("write x", "expected arguments and a node, as in: write x 7 at n1"),
+            ("set \"my key 7 at n1", "invalid quoted text at \"my;"),
             ("kill n2 n3", "expected one node, as in: kill n1"),
         ] {
             let why = parse(phrase).expect_err(phrase);

@@ -13,8 +13,8 @@
 //! - Every action on the page is a text command (`kill n2`) that can also be typed in a terminal.
 //! - A page is read-only unless it has the access key, which is part of the URL printed in the
 //!   terminal.
-//! - The display is a function of a run and a point in time. The page keeps no other state about
-//!   the cluster.
+//! - The display is a function of a run and a point in time. Only for real members does the page
+//!   also keep the earlier verdicts and panel data, which the rows lack.
 //! - Rows are append-only. A run that was rewound and changed shares a prefix of rows with the
 //!   original.
 //! - The script consists of plain ES modules, with no framework, build step or external requests.
@@ -26,6 +26,7 @@
 pub mod assets;
 pub mod commands;
 mod deprecated;
+pub mod quoting;
 #[cfg_attr(target_family = "wasm", path = "no_server.rs")]
 mod server;
 mod verdict;

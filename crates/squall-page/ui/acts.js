@@ -3,6 +3,7 @@
 import { $, html, capital, seconds } from './dom.js';
 import { page, go, show, waitUntil } from './moment.js';
 import { can, changeFuture, isLive, look } from './follow.js';
+import { isLocked, showControls } from './controls.js';
 import { mayAct, post } from './source.js';
 import { placeAt, timeOf } from './run.js';
 import { clientOf, requestText } from './words.js';
@@ -33,21 +34,24 @@ export function returnToFuture() {
   return hasOther;
 }
 
-const TIMES = /^(back|wait)\s+(\d+)(ms|min|m|s?)$/i;
-/** Units of time, µs. */
-const UNITS = /** @type {Record<string, number>} */ ({ ms: 1e3, m: 60e6, min: 60e6 });
+/** The number of actions that the question about undoing them names. */
+const UNDONE_LISTED_MAX = 8;
+
+/**
+ * What a command would do, as squall's parser has read it.
+ * @typedef {{ back?: number, wait?: number, return?: boolean, finish?: boolean,
+ *   undoes?: string[], latest?: number }} Preview
+ */
 
 /** Words that change only which moment is shown. Returns whether they could be obeyed, or `null`
  * for all other words.
- * @param {string} words */
-function move(words) {
-  if (!can('back')) return null;
-  if (/^return$/i.test(words)) return returnToFuture();
-  const [, verb, number, unit] = TIMES.exec(words) ?? [];
-  if (!verb) return null;
+ * @param {Preview} preview */
+function move(preview) {
+  if (preview.return) return returnToFuture();
+  const time = preview.back ?? preview.wait;
+  if (time === undefined) return null;
   const { run, t } = page;
-  const time = Number(number) * (UNITS[unit.toLowerCase()] ?? 1e6);
-  if (verb.toLowerCase() === 'back') {
+  if (preview.back !== undefined) {
     go(run.shown(Math.max(0, run.clock(t) - time)), page.playing);
     tell(`The time is ${seconds(run.clock(page.t))}.`);
     return true;
@@ -58,10 +62,35 @@ function move(words) {
   return !isEnd;
 }
 
+/** Asks whether a command may undo later actions.
+ * @param {string} words @param {string[]} undone */
+function mayUndo(words, undone) {
+  const more = undone.length - UNDONE_LISTED_MAX;
+  const lines = [...undone.slice(0, UNDONE_LISTED_MAX), ...(more > 0 ? [`and ${more} more`] : [])];
+  const what = undone.length === 1 ? 'this later action' : `these ${undone.length} later actions`;
+  return confirm(`"${words}" at this time undoes ${what}:\n\n${lines.join('\n')}\n\nContinue?`);
+}
+
+/** @param {unknown} error */
+function tellError(error) {
+  tell(capital(error instanceof Error ? error.message : String(error)), true);
+  return false;
+}
+
 /** Does what these words say, at the moment that is shown if this run is played.
  * @param {string} words @param {boolean} goesOn whether time passes after that in any case */
 export async function act(words, goesOn = false) {
-  const hasMoved = move(words);
+  // What is seen has happened: the act comes after it. Programs cannot go back, but with a time
+  // they know that it is a page that asks, and that it waits for nothing.
+  const at = page.about.kind === 'play' ? Math.floor(page.run.clock(page.t)) + 1 : null;
+  /** @type {Preview} */
+  let preview = {};
+  try {
+    if (mayAct && can('back')) preview = JSON.parse(await post(`preview ${words}`, at));
+  } catch (error) {
+    return tellError(error);
+  }
+  const hasMoved = move(preview);
   if (hasMoved !== null) return hasMoved;
   if (!isOpen()) {
     tell(
@@ -72,24 +101,28 @@ export async function act(words, goesOn = false) {
     );
     return false;
   }
-  // What is seen has happened: the act comes after it. Programs cannot go back, but with a time
-  // they know that it is a page that asks, and that it waits for nothing.
-  const at = page.about.kind === 'play' ? Math.floor(page.run.clock(page.t)) + 1 : null;
+  if (preview.undoes?.length && !mayUndo(words, preview.undoes)) {
+    tell('Nothing was changed. Click Latest to act after your other actions.');
+    // Those may come from another tab.
+    page.head = Math.max(page.head, page.run.shown(preview.latest ?? 0));
+    show();
+    return false;
+  }
+  // A run ends after all that has been seen of it.
+  if (preview.finish) go(page.head);
   let text = '';
   try {
     text = await post(words, at);
     // What happened is in the list; only a status takes more than a line.
     tell(words === 'status' ? text : (text.split('\n').at(-1) ?? ''));
   } catch (error) {
-    tell(capital(error instanceof Error ? error.message : String(error)), true);
-    return false;
+    return tellError(error);
   }
   // A question that was asked before the act knows nothing of it.
   await look().catch(() => undefined);
   await look().catch(() => undefined);
   if (isLive()) go(Math.max(page.t, page.end - 300_000), true);
-  else if (words === 'finish' && page.broken) go(page.broken.t);
-  else if (words === 'finish' && page.about.opening != null) go(page.end);
+  else if (preview.finish) go(page.broken?.t ?? page.end);
   else if (words === 'reset') go(page.run.shown(page.about.opening ?? 0));
   else go(effectOf(at ?? 0), page.playing || goesOn);
   const asked = lastAsked();
@@ -150,6 +183,7 @@ function openMenu(anchor, title, facts, acts, ...more) {
   opener = anchor.closest('[tabindex]');
   described = undefined;
   menu.replaceChildren(html('b', title), html('p.soft', facts), ...buttons, ...more);
+  showControls();
   menu.showPopover();
   const { left, right, top } = anchor.getBoundingClientRect();
   const { offsetWidth, offsetHeight } = menu;
@@ -276,5 +310,5 @@ function pretty(body) {
 export function strikeLink(link) {
   const [a, b] = link.split(' ');
   const isCut = $(`[data-link="${CSS.escape(a)} ${CSS.escape(b)}"]`)?.matches('.cut, .half');
-  if (isOpen()) act(`${isCut ? 'heal' : 'cut'} ${link}`);
+  if (isOpen() && !isLocked()) act(`${isCut ? 'heal' : 'cut'} ${link}`);
 }

@@ -401,6 +401,8 @@ function valuesOf(fields) {
 
 /** What a node shows of itself, as far as it is short. @param {Record<string, any>} fields */
 export function factsOf(fields) {
+  // A member of a sharded system has a role in each group.
+  if (fields.places && fields.leads) return `leads ${fields.leads} groups`;
   const values = valuesOf(fields);
   if (values) return values;
   const isBrief = (/** @type {any} */ value) =>

@@ -3,6 +3,7 @@
 import { $ } from './dom.js';
 import { ask } from './source.js';
 import { currentSpeed, momentOf, page, show, SPEEDS, tourPace } from './moment.js';
+import { recordReport } from './reports.js';
 import { Run } from './run.js';
 import { findContradiction, opsOf } from './verdict.js';
 
@@ -130,6 +131,7 @@ function settle({ head, isMore }) {
   page.isOver = head.over;
   page.verdict = head.verdict ?? {};
   if (page.about.kind === 'view') page.head = isMore ? page.run.start : page.end;
+  if (page.about.kind === 'run') recordReport();
   findContradiction();
   page.version += 1;
   $('#track').ariaBusy = String(isMore);
@@ -137,8 +139,8 @@ function settle({ head, isMore }) {
 
 /** An act in the past begins a new future; the old one is kept. @param {number} keep */
 function beginBranch(keep) {
-  const { run, t, head, end, verdict } = page;
-  if (count && can('back') && head > t + 1) page.kept = { run, t, head, end, verdict };
+  const { run, t, head, end, isOver, verdict } = page;
+  if (count && can('back') && head > t + 1) page.kept = { run, t, head, end, isOver, verdict };
   page.run = new Run(isLive() ? HOP_LIVE_US : HOP_US);
   rows.length = Math.min(rows.length, keep);
   page.run.add(rows);
@@ -165,9 +167,9 @@ export function changeSpeed(direction) {
 
 /** Goes to the old future, or back to the new one. */
 export function changeFuture() {
-  const { run, t, head, end, verdict, kept, isOld } = page;
+  const { run, t, head, end, isOver, verdict, kept, isOld } = page;
   if (!kept) return;
-  Object.assign(page, kept, { kept: { run, t, head, end, verdict }, isOld: !isOld });
+  Object.assign(page, kept, { kept: { run, t, head, end, isOver, verdict }, isOld: !isOld });
   findContradiction();
   page.version += 1;
 }

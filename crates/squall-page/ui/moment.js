@@ -3,7 +3,7 @@
 import { placeAt, timeOf, Run } from './run.js';
 
 /**
- * @typedef {{ run: Run, t: number, head: number, end: number,
+ * @typedef {{ run: Run, t: number, head: number, end: number, isOver: boolean,
  *   verdict: import('./source.js').Verdict }} Future
  */
 /** @typedef {{ t: number, ops: import('./run.js').Operation[], from: number, isFailure: boolean
@@ -49,6 +49,15 @@ export const page = {
   tour: /** @type {Tour | null} */ (null),
 };
 
+/** A page that plays is at most this far behind a cluster in real time, µs. */
+const PRESENT_US = 3_000_000;
+
+/** Whether the page is paused or has fallen behind a cluster in real time. */
+export const isPast = () =>
+  page.about.kind !== 'view' &&
+  page.about.clock === 'wall' &&
+  (!page.playing || page.t < page.end - PRESENT_US);
+
 export const isStill = matchMedia('(prefers-reduced-motion: reduce)');
 
 /** The contradiction, once it has happened: before that, nothing is wrong with its requests. */
@@ -77,7 +86,10 @@ export function requestsSince() {
  * A finding on servers always shows its verdict, above the diagram of its steps. */
 export const isVerdictReached = () =>
   Boolean(page.verdict.sequence?.lanes) ||
-  (page.broken ? page.broken.t <= page.t + 1 : page.isOver && !isTouring());
+  (page.broken ? page.broken.t <= page.t + 1 : page.isOver && !isTouring() && isEndReached());
+
+/** A saved run opens at its beginning, with the verdict of the whole run. */
+const isEndReached = () => page.about.kind === 'view' || page.t >= page.end - 1;
 
 /** The tour's pace while it controls the speed, or `null`. */
 export const tourPace = () => (isTouring() && !page.wait ? (page.tour?.pace ?? null) : null);

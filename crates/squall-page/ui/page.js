@@ -16,6 +16,7 @@ import { readColours, showLanes, zoom } from './lanes.js';
 import { buildForm, showSystem, wordsOf } from './system.js';
 import { act, closeMenu, isOpen, returnToFuture, showMenu } from './acts.js';
 import { openMessage, openNode, strikeLink, tryWithout } from './acts.js';
+import { showControls } from './controls.js';
 import { addDebugger, isDebugging } from './failure.js';
 import { showFilter } from './filter.js';
 import { isEmbedded } from './source.js';
@@ -25,7 +26,7 @@ import { showLogs } from './state.js';
 const STILL_FRAME_MS = 900;
 
 parts.push(showIntro, showVerdict, showLogs, showCluster, showFilter, showStory, showSystem);
-parts.push(showTime, showLanes, showMenu, showSequence, showDiagram);
+parts.push(showTime, showLanes, showMenu, showSequence, showDiagram, showControls);
 
 function togglePlay() {
   const isAtEnd = !page.playing && page.t >= page.end - 1;
@@ -227,7 +228,7 @@ function introduce() {
   for (const part of ['[data-act=heal]', '#prompt', '#try']) $(part).hidden = !isOpen();
 }
 
-const keepsMoment = () => page.about.kind === 'play' && !isEmbedded;
+const keepsMoment = () => page.about.kind === 'play' && !isEmbedded && !isLive();
 
 window.onpagehide = () => {
   if (keepsMoment()) sessionStorage.setItem(location.search, addressOf());
@@ -237,15 +238,19 @@ async function begin() {
   document.documentElement.classList.toggle('embedded', isEmbedded);
   readColours();
   let opening = null;
+  let resumed = null;
   try {
     await look();
     opening = await prepareOpening();
+    // A lesson's run opens where its script begins.
+    const resume = opening === null && !isEmbedded ? page.about.resume : null;
     const saved = page.about.opening;
     if (saved != null) {
       // The moments of all steps of the story must be known, so that they can be jumped to.
       await look(Math.max(saved, page.verdict.sequence?.steps.at(-1)?.t ?? 0) + 1_000);
       opening = page.run.shown(saved);
     }
+    if (resume != null) resumed = page.isOver ? page.end : page.run.shown(resume);
     await loadPanel();
   } catch (error) {
     $('#verdict').textContent = capital(
@@ -265,6 +270,10 @@ async function begin() {
   // A check on servers fails long after the events that made it fail.
   const story = page.verdict.sequence;
   if (story?.lanes) opening = run.shown(story.steps.at(-1)?.t ?? 0);
+  if (resumed !== null) {
+    page.head = resumed;
+    opening = (page.isOver && broken?.t) || resumed;
+  }
   const start = named ?? opening ?? ((isView && broken?.t) || first);
   if (isLive()) page.span = 8e6;
   // The story of a run that was not shrunk says less than its events.

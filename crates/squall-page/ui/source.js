@@ -6,7 +6,7 @@ import { $ } from './dom.js';
  * @typedef {{ kind: string, workload: string, cluster?: string, seed?: string, clock?: string,
  *   command?: string, can?: string[], functions?: string[], addresses?: string[],
  *   table?: string, keyed?: boolean, hint?: string, panel?: string, intro?: Intro,
- *   opening?: number | null,
+ *   opening?: number | null, resume?: number | null,
  *   sources?: import('./debugger/types.js').ServerStory['sources'] | null,
  *   debugger?: boolean | import('./debugger/types.js').SavedAnswers }} About
  * @typedef {{ title?: string, premise?: string, conclusion?: string,
@@ -17,7 +17,7 @@ import { $ } from './dom.js';
  *   needed?: { all: string[], kept: number[] }, counts?: Record<string, number>,
  *   sequence?: { steps: import('./sequence.js').SequenceStep[], lanes?: string[] },
  *   changed?: boolean,
- *   hunted?: boolean,
+ *   hunted?: boolean, stale?: boolean,
  *   load?: number, finished?: { word: string, text: string } }} Verdict
  * @typedef {{ about?: About, branch: number, keep: number, end: number, over: boolean,
  *   verdict: Verdict | null }} Head

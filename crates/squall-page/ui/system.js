@@ -5,9 +5,10 @@ import { $, html, icon, changed, cut, cutName, seconds, sizeOf } from './dom.js'
 import { page } from './moment.js';
 import { can } from './follow.js';
 import { mayAct } from './source.js';
-import { clientOf, requestText, short } from './words.js';
+import { clientOf, quoted, requestText, short } from './words.js';
 import { showGroups } from './groups.js';
-import { showPanel } from './panel.js';
+import { panelVerdict, showPanel } from './panel.js';
+import { shownVerdict } from './reports.js';
 
 /** @typedef {import('./run.js').Operation} Operation */
 /** @typedef {{ title: string, head: string[], rows: any[][] }} Panel */
@@ -16,6 +17,8 @@ import { showPanel } from './panel.js';
 const ANSWERS_MAX = 3_000;
 const KEYS_MAX = 6;
 const VALUES_MAX = 16;
+/** A longer key or value is cut in the table, and whole in its tooltip. */
+const CELL_LETTERS_MAX = 40;
 /** The number of rows that are visible in any window. Further rows may need scrolling. */
 const ROWS_RESERVED_MIN = 3;
 const ROWS_RESERVED_MAX = 5;
@@ -57,20 +60,24 @@ function showKeys(count) {
   const order = [...keys].sort(
     ([a], [b]) => +mine.has(b) - +mine.has(a) || a.localeCompare(b, 'en', { numeric: true }),
   );
+  /** @param {string} tag @param {unknown} value @param {...any} more */
+  const cell = (tag, value = null, ...more) =>
+    value === null
+      ? html(tag, '–', ...more)
+      : html(tag, { title: short(value) }, cut(short(value), CELL_LETTERS_MAX), ...more);
   const rows = order.map(([key, { writes, seen }]) => [
-    html('th', { scope: 'row', title: key }, cutName(key, 8)),
-    html('td', writes.length ? cut(short(valueOf(writes[0])), 12) : '–'),
+    html('th', { scope: 'row', title: key }, cutName(key, mine.has(key) ? CELL_LETTERS_MAX : 8)),
+    cell('td', writes.length ? valueOf(writes[0]) : null),
     ...nodes().map((node) => {
       const op = seen.get(node);
       if (!op) return html('td.later', '·');
       const [value, newest] = [valueOf(op), writes[0]];
-      const text = value === null ? '–' : cut(short(value), 12);
-      if (!newest || short(valueOf(newest)) === short(value)) return html('td', text);
+      if (!newest || short(valueOf(newest)) === short(value)) return cell('td', value);
       const written = writes.find((write) => short(valueOf(write)) === short(value));
       const isOld =
         op.from >= newest.to &&
         (value === null || (written !== undefined && written.to < newest.from));
-      return isOld ? html('td.old', text, html('small', ' stale')) : html('td.later', text);
+      return isOld ? cell('td.old', value, html('small', ' stale')) : cell('td.later', value);
     }),
   ]);
   return {
@@ -218,10 +225,11 @@ function showAddresses() {
 const PANELS = { keys: showKeys, values: showValues, sums: showSums };
 
 export function showSystem() {
-  const { run, t, verdict, version } = page;
+  const { run, t, version } = page;
   const count = run.doneAt(t);
   const table = $('#values');
   showWaiting();
+  showCounts(count);
   const ownTitle = showPanel();
   const places = showGroups();
   $('#system .scroll').hidden = !!ownTitle;
@@ -236,7 +244,7 @@ export function showSystem() {
   const reserved = kindOf() === 'keys' ? 0 : Math.min(rows.length, ROWS_RESERVED_MAX);
   table.parentElement.style.setProperty('--rows', Math.max(ROWS_RESERVED_MIN, reserved));
   table.className = kindOf() in PANELS ? kindOf() : 'answers';
-  table.style.minWidth = kindOf() === 'keys' ? `${head.length * 3 + 3}rem` : '';
+  table.style.minWidth = kindOf() === 'keys' ? `${head.length * 3.9 + 2}rem` : '';
   // Each heading stands as what is below it.
   const kindAt = (/** @type {number} */ at) =>
     ['text', 'chips'].find((kind) => rows[0]?.[at]?.classList.contains(kind)) ?? '';
@@ -247,24 +255,34 @@ export function showSystem() {
   table.tBodies[0].replaceChildren(
     ...(rows.length ? rows : [none]).map((cells) => html('tr', ...cells)),
   );
+}
+
+/** The load and its outcomes. @param {number} count how many requests have ended */
+function showCounts(count) {
+  const { run, about } = page;
+  const verdict = shownVerdict();
+  const lost = panelVerdict()?.lost;
+  if (!changed(showCounts, run, count, verdict, lost)) return;
   const acknowledged = count ? run.acknowledged.data[count - 1] : 0;
   const refused = count ? run.refused.data[count - 1] : 0;
   const rate = $('#rate');
   // A system's own rate, or one that was typed, may not be among the choices.
-  if (verdict.load && ![...rate.options].some(({ value }) => value === `${verdict.load}`))
+  if (verdict?.load && ![...rate.options].some(({ value }) => value === `${verdict.load}`))
     rate.append(html('option', { value: verdict.load }, `${verdict.load} per second`));
-  if (rate !== document.activeElement) rate.value = verdict.load || 'off';
-  const counts = verdict.counts ?? {
-    acknowledged,
-    refused,
-    unknown: count - acknowledged - refused,
-  };
+  if (rate !== document.activeElement) rate.value = verdict?.load || 'off';
+  // Of real members, only the load's requests are counted and checked.
+  const own = lost === undefined ? {} : { lost };
+  const loaded = verdict?.counts ?? Object.fromEntries(Object.keys(COUNTERS).map((name) => [name]));
+  const simulated = { acknowledged, refused, unknown: count - acknowledged - refused };
+  /** @type {Record<string, number | undefined>} */
+  const counts = about.kind !== 'run' ? simulated : can('load') ? loaded : own;
   $('#load dl').replaceChildren(
     ...Object.entries(COUNTERS)
-      .filter(([name]) => name in counts && (chat || !isMute()))
-      .map(([name, sign]) =>
-        html('div', html('dt', icon(sign), name), html('dd', counts[name].toLocaleString('en'))),
-      ),
+      .filter(([name]) => name in counts)
+      .map(([name, sign]) => {
+        const number = counts[name]?.toLocaleString('en') ?? '–';
+        return html('div', html('dt', icon(sign), name), html('dd', number));
+      }),
   );
 }
 
@@ -311,8 +329,8 @@ export function buildForm() {
 /** What the form says, as words. @param {string} f */
 export function wordsOf(f) {
   const parts = [form.anyway.value ? ANYWAY[f] : f];
-  if (!form.key.disabled) parts.push(form.key.value);
-  if (NEEDS_VALUE.includes(f)) parts.push(form.value.value);
+  if (!form.key.disabled) parts.push(quoted(form.key.value));
+  if (NEEDS_VALUE.includes(f)) parts.push(quoted(form.value.value));
   return [...parts, 'at', form.member.value].join(' ');
 }
 

@@ -1,7 +1,7 @@
 // Time: who led, which faults were in force, where it broke.
 
 import { $, html, icon, set, changed, seconds, cut, sizeOf } from './dom.js';
-import { currentSpeed, page } from './moment.js';
+import { currentSpeed, isPast, page } from './moment.js';
 import { placeAt, timeOf } from './run.js';
 import { faultText } from './words.js';
 
@@ -72,7 +72,7 @@ export function showTime() {
     set($('[data-do=play]'), { 'aria-label': playing ? 'Pause' : 'Play' });
     set($('[data-do=play] use'), { href: playing ? '#pause' : '#play' });
   }
-  $('[data-do=latest]').hidden = isView || t > head - 1;
+  $('[data-do=latest]').hidden = isView || (t > head - 1 && (page.isOver || !isPast()));
   $('[data-do=return]').hidden = !kept;
   $('[data-do=return]').textContent = page.isOld
     ? 'Back to the new timeline'

@@ -2,6 +2,8 @@
 
 import { $, html, icon, changed, jump, seconds, capital } from './dom.js';
 import { accusedIcon, isTouring, isVerdictReached, page } from './moment.js';
+import { panelVerdict } from './panel.js';
+import { firstViolation, shownVerdict } from './reports.js';
 import { clientOf, requestText } from './words.js';
 
 /** More requests than these are no story: the last ones are told. */
@@ -25,7 +27,7 @@ export function findContradiction() {
   const ops = opsOf(verdict);
   const ends = ops.map((op) => op.to).filter((t) => t < Infinity);
   const said = run.events.findLast((event) => event.kind === 'broken')?.t;
-  const t = ends.length ? Math.max(...ends) : (said ?? page.end);
+  const t = ends.length ? Math.max(...ends) : Math.min(said ?? page.end, firstViolation());
   page.broken = { t, ops, from: Math.min(t, ...ops.map((op) => op.from)), isFailure: false };
 }
 
@@ -89,6 +91,19 @@ function showGuarantees() {
   $('#promises').replaceChildren(...items);
 }
 
+/** The headline for real members at the displayed moment, unless it is the usual one. */
+function liveHeadline() {
+  const verdict = shownVerdict();
+  const unchecked = (/** @type {string} */ text) => ({ word: 'not exercised', text });
+  if (!verdict) return unchecked('Not recorded: this page was closed or hidden at this time');
+  const own = verdict.finished ?? panelVerdict();
+  if (own) return own;
+  if (verdict.word === 'unknown') return { word: 'unknown', text: 'The check is incomplete' };
+  if (verdict.word !== 'not exercised') return undefined;
+  const mayCheck = page.about.can?.includes('load');
+  return unchecked(mayCheck ? 'Nothing has been checked yet' : 'Nothing is checked in this run');
+}
+
 export function showVerdict() {
   showGuarantees();
   const { run, t, head, verdict, broken, version } = page;
@@ -96,9 +111,12 @@ export function showVerdict() {
   const isJudged = isVerdictReached();
   const isBroken = broken !== null && isJudged;
   const done = run.doneAt(t);
-  if (!changed(place, isJudged, isBroken || done, broken && broken.t <= head, version)) return;
+  const live = page.about.kind === 'run' ? liveHeadline() : undefined;
+  const isSeen = broken && broken.t <= head;
+  if (!changed(place, isJudged, isBroken || done, isSeen, version, live?.text)) return;
   if (isBroken) return showBroken(place);
-  const finished = broken || isTouring() ? undefined : verdict.finished;
+  const isPending = broken || isTouring() || page.about.kind === 'run';
+  const finished = live ?? (isPending ? undefined : verdict.finished);
   const word = finished?.word ?? (isJudged ? verdict.word : 'held');
   const sign = SIGNS[word ?? ''] ?? 'unknown';
   const judged =
@@ -114,12 +132,12 @@ export function showVerdict() {
   const isAll = isJudged && done === run.done.length;
   const soFar = done && `${done.toLocaleString('en')} ${requests}${isAll ? '' : ' so far'}`;
   const flaw = isJudged && verdict.word === 'held' && verdict.node ? `${textOf(verdict)}.` : '';
-  place.className = sign;
+  place.className = live?.word === 'not exercised' ? 'unchecked' : sign;
   place.ariaLive = 'off';
   place.replaceChildren(
     html('span.mark', icon(sign)),
     html('strong', title),
-    html('span.soft', [soFar, named?.name].filter(Boolean).join(': ')),
+    html('span.soft', live ? '' : [soFar, named?.name].filter(Boolean).join(': ')),
     html('span', flaw),
   );
   if (broken && broken.t <= head) {

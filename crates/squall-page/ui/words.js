@@ -25,12 +25,16 @@ export function lookOf(name) {
 
 /** A value in few letters. @param {unknown} value @returns {string} */
 export function short(value) {
-  if (typeof value === 'string') return value;
+  if (typeof value === 'string') return value || '""';
   if (Array.isArray(value)) return value.length ? value.map(short).join(' ') : 'nothing';
   if (value === null || value === undefined) return '?';
   const text = JSON.stringify(value);
   return text === '{}' ? 'nothing' : text;
 }
+
+/** Returns a text as one argument of a command. @param {string} text */
+export const quoted = (text) =>
+  /^(at|to|on|in|from|=)?$|^"|[\s\p{Cc}]/iu.test(text) ? JSON.stringify(text) : text;
 
 /** What stands beside a message on its way. Its body is JSON text, or a description in words.
  * @param {string} name @param {string | undefined} body */
@@ -76,8 +80,11 @@ export const clientOf = (process) => (process < 0 ? 'you' : `client ${process}`)
 /** A request where there is little room: beside its node, or in its lane.
  * @param {import('./run.js').Operation} op */
 export function askedText(op) {
-  const whole = `${clientOf(op.process)}: ${requestText(op)}`;
-  return whole.length > 26 ? cut(`${clientOf(op.process)}: ${requestText(op, 7)}`, 26) : whole;
+  // The value matters more than the whole key, and than the client.
+  const [client, text] = [clientOf(op.process), requestText(op, 7)];
+  const texts = [`${client}: ${requestText(op)}`, `${client}: ${text}`];
+  const fallback = cut(op.hasKey ? text : texts[1], 26);
+  return texts.find((candidate) => candidate.length <= 26) ?? fallback;
 }
 
 /** Requests that are objects, as somebody would say them.

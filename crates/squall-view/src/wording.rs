@@ -19,11 +19,16 @@ pub fn format_truncated(value: &Value) -> String {
     escape_for_display(&truncate(&text, 60)).into_owned()
 }
 
+/// Like [`format_truncated`], but an empty text appears as `""`.
+pub(crate) fn format_stored(value: &Value) -> String {
+    if value.as_text() == Some("") { "\"\"".to_owned() } else { format_truncated(value) }
+}
+
 /// Formats a key. Names appear as they are, and numbers get the prefix `key`.
 #[must_use]
 pub fn key_name(key: &Value) -> String {
     match key.as_text() {
-        Some(_) => format_truncated(key),
+        Some(_) => format_stored(key),
         None => format!("key {}", format_truncated(key)),
     }
 }

@@ -88,8 +88,11 @@ impl ManualFunctions {
                 ));
             }
             // The history stores a register's key inside a list, so it must not contain delimiters.
-            if *name == "key" && arg.contains([',', '[', ']', '{', '"']) {
-                return Err(format!("{arg:?} is not a valid key: use a word or a number"));
+            let text = arg_to_string(&parse_arg(arg));
+            if *name == "key" && text.contains([',', '[', ']', '{', '"']) {
+                return Err(format!(
+                    "{text:?} is not a valid key: simulated keys cannot contain , [ ] {{ or \""
+                ));
             }
         }
         let values: Vec<Value> = args.iter().map(|arg| parse_arg(arg)).collect();

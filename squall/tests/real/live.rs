@@ -279,6 +279,29 @@ fn missing_acknowledged_writes_are_counted_as_lost() {
 }
 
 #[test]
+fn typed_keys_and_values_keep_their_exact_text() {
+    let mut live = LiveCluster::start_system("raft-kv --no-open");
+    for (command, response) in [
+        (r#"set "my key" 007 at n1"#, "You wrote my key = 007 at n1."),
+        (r#"get "my key" at n1"#, "You read my key = 007 at n1."),
+        ("get my at n1", "You read my = nothing at n1."),
+        (r#"set größe "" at n1"#, r#"You wrote größe = "" at n1."#),
+        (r#"set x say "hi" at n1"#, r#"You wrote x = say "hi" at n1."#),
+    ] {
+        assert_eq!(live.request_until_served(command), response);
+    }
+}
+
+#[test]
+fn finish_restarts_killed_workers_and_waits_for_their_tasks() {
+    let mut live = LiveCluster::start_system("queue");
+    live.type_line("kill worker-1\nkill worker-2\nkill worker-3\nput 3\nfinish");
+    live.wait_for_line("worker-3 restarted.");
+    let result = live.wait_for_line("acknowledged");
+    assert_eq!(result, "3 tasks were acknowledged, and none were lost.");
+}
+
+#[test]
 fn typed_messages_are_posted_to_a_chat_room() {
     let mut live = LiveCluster::start_system("chat");
     for member in ["n1", "n2", "n3"] {

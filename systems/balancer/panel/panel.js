@@ -8,11 +8,9 @@
 
 export const title = 'Back ends';
 
-const WINDOW_MS = 4000;
+const WINDOW_US = 4_000_000;
 const [FAST_MS, SLOW_MS] = [20, 1000];
 
-/** The request counts during the window, oldest first. @type {[number, number[]][]} */
-const samples = [];
 /** Rows are created once, so that a button stays in place while it is clicked.
  * @type {Map<string, Record<string, any>>} */
 const rows = new Map();
@@ -29,19 +27,23 @@ function row(name, { root, html }) {
   return rows.get(name) ?? {};
 }
 
-/** @param {Backend[]} backends */
-function shares(backends) {
-  const now = performance.now();
-  samples.push([now, backends.map((backend) => backend.requests)]);
-  while (samples[0][0] < now - WINDOW_MS) samples.shift();
-  const recent = backends.map((backend, at) => Math.max(0, backend.requests - samples[0][1][at]));
+/** @param {Backend[]} backends @param {Tools} tools */
+function shares(backends, { earlier }) {
+  let before = backends;
+  let end = null;
+  for (const { t, data } of earlier()) {
+    end ??= t;
+    if (t < end - WINDOW_US) break;
+    before = data;
+  }
+  const recent = backends.map((backend, at) => Math.max(0, backend.requests - before[at].requests));
   const total = recent.reduce((sum, count) => sum + count, 0);
   return recent.map((count) => count / (total || 1));
 }
 
 /** @param {Backend[]} backends @param {Tools} tools */
 export function show(backends, tools) {
-  const recent = shares(backends);
+  const recent = shares(backends, tools);
   backends.forEach(({ name, state, in_flight, delay_ms }, at) => {
     const { share, facts, slow, kill } = row(name, tools);
     const [isSilent, isSlow] = [delay_ms === null, (delay_ms ?? 0) > FAST_MS];

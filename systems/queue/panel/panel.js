@@ -13,9 +13,19 @@ const PLACES = /** @type {const} */ (['waiting', 'running', 'done', 'failed']);
 const DOTS_MAX = 100;
 const COLUMNS = 20;
 
-/** How many were done when the queue was last idle: only later ones are drawn. */
-let doneBefore = 0;
-let isBusy = false;
+/** How many were done when the queue was last idle: only later ones are drawn.
+ * @param {Tools} tools */
+function doneBefore({ earlier }) {
+  let done = 0;
+  let wasBusy = false;
+  for (const { data } of earlier()) {
+    const isBusy = data.waiting + data.running > 0;
+    if (isBusy || wasBusy) done = data.done;
+    if (wasBusy && !isBusy) break;
+    wasBusy ||= isBusy;
+  }
+  return done;
+}
 
 /** A square for each task. @param {number} count */
 function dots(count) {
@@ -53,8 +63,10 @@ const makeWorker = (name, { root, html }) => {
 };
 
 /** @param {Tasks} tasks @param {Tools} tools */
-function showWorkers({ workers = [], held }, tools) {
-  const { mayAct, set } = tools;
+function showWorkers({ workers = [], held, running }, tools) {
+  const { mayAct, set, isStale } = tools;
+  // The list of running tasks may be old or incomplete.
+  const idle = isStale || held.length < running ? 'unknown' : 'idle';
   const names = new Set([...workers.map(({ name }) => name), ...held.map((task) => task.worker)]);
   for (const name of [...names].filter(Boolean)) {
     const { has, act } = taskPart(name, () => makeWorker(name, tools));
@@ -62,7 +74,7 @@ function showWorkers({ workers = [], held }, tools) {
     const tasks = held.filter((task) => task.worker === name);
     const text = tasks.map(({ id, attempt }) => (attempt > 1 ? `${id}, attempt ${attempt}` : id));
     const state = life === 'up' || !life ? [] : [life];
-    has.textContent = [...state, ...text].join(' · ') || 'idle';
+    has.textContent = [...state, ...text].join(' · ') || idle;
     has.className = life === 'down' ? 'down' : '';
     act.hidden = !mayAct || !life;
     act.textContent = life === 'down' ? 'Start' : 'Kill';
@@ -72,7 +84,7 @@ function showWorkers({ workers = [], held }, tools) {
     });
   }
   // Somebody else's worker that has nothing is not known any more.
-  for (const [name, { has }] of taskParts) if (has && !names.has(name)) has.textContent = 'idle';
+  for (const [name, { has }] of taskParts) if (has && !names.has(name)) has.textContent = idle;
 }
 
 /** @param {Tasks} tasks @param {Tools} tools */
@@ -83,13 +95,10 @@ export function show(tasks, tools) {
     const put = html('button', { id: 'put', 'data-act': 'put 100' }, 'Add 100 tasks');
     if (mayAct) buttons.append(put);
   }
-  const wasBusy = isBusy;
-  isBusy = tasks.waiting + tasks.running > 0;
-  if (isBusy && !wasBusy) doneBefore = tasks.done;
   for (const name of PLACES) {
     const { count, path } = taskPart(`place ${name}`, () => makePlace(name, tools));
     count.textContent = tasks[name].toLocaleString('en');
-    set(path, { d: dots(tasks[name] - (name === 'done' ? doneBefore : 0)) });
+    set(path, { d: dots(tasks[name] - (name === 'done' ? doneBefore(tools) : 0)) });
   }
   showWorkers(tasks, tools);
 }

@@ -10,6 +10,7 @@ use squall_view::{SentenceKind, Wording};
 
 use super::cuts::{CutChange, Cuts};
 use super::event_log::EventLog;
+use super::final_check::FinalCheck;
 use super::process::{Incarnation, Launch, Process, ProcessEvent};
 use super::worker::Worker;
 use crate::channel::{self, StatusReport};
@@ -55,13 +56,14 @@ pub struct Cluster {
     pub(super) workers: Vec<Worker>,
     /// The name and latest data of the system's own panel.
     pub(super) panel: Option<(&'static str, Value)>,
+    /// Whether no member has provided the panel's data when last asked.
+    pub(super) is_panel_stale: bool,
     cuts: Cuts,
     pub(super) event_log: EventLog,
     /// The verdict on the responses that clients have received.
     pub verdict: Value,
-    /// The result of the last `finish` in the page's format: `{"word":"held","text":"280 writes
-    /// …"}`. `None` if there was none, or if the load has resumed since.
-    pub(super) finish_result: Option<Value>,
+    /// The last `finish`. `None` if there was none, or if the load has resumed since.
+    pub(super) final_check: Option<FinalCheck>,
     events: Sender<ProcessEvent>,
     /// When a page last polled, and when the members were last polled.
     page_polled_at: Option<Instant>,
@@ -174,6 +176,7 @@ impl Cluster {
             members: launches.into_iter().map(Member::new).collect(),
             workers: Vec::new(),
             panel: None,
+            is_panel_stale: false,
             cuts: Cuts::default(),
             event_log: EventLog::new(&names, wording),
             names,
@@ -182,7 +185,7 @@ impl Cluster {
                 "counts": {"acknowledged": 0, "refused": 0, "unknown": 0, "lost": 0},
                 "load": 0,
             }),
-            finish_result: None,
+            final_check: None,
             events,
             page_polled_at: None,
             members_polled_at: None,
@@ -492,9 +495,10 @@ impl Cluster {
     pub(super) fn poll_updates(&mut self, request: PollRequest) -> PollResponse {
         self.page_polled_at = Some(Instant::now());
         let mut verdict = self.verdict.clone();
-        if let Some(finished) = &self.finish_result {
-            verdict["finished"] = finished.clone();
+        if let Some(check) = &self.final_check {
+            verdict["finished"] = check.to_json();
         }
+        verdict["stale"] = self.is_panel_stale.into();
         if let Some((name, data)) = &self.panel {
             verdict[*name] = data.clone();
             if data.is_object() && !self.workers.is_empty() {

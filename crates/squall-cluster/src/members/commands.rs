@@ -7,8 +7,6 @@ use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::Duration;
 
-use serde_json::json;
-use squall_check::Verdict;
 use squall_view::SentenceKind;
 
 use super::Members;
@@ -17,6 +15,7 @@ use super::cuts::{both_directions, boundary_links};
 use super::load::LoadGenerator;
 use super::request::{Invocation, Request};
 use squall_page::commands::Action;
+use squall_page::quoting::unquote_arguments;
 use squall_terminal::now;
 use squall_terminal::out::format_thousands;
 use squall_terminal::stop;
@@ -58,7 +57,9 @@ impl Members {
         let failed = |error: io::Error| format!("command failed: {error}");
         match action {
             Action::Ask { node, f, args } => {
-                let request = (self.clients.parse)(&f, &args)?;
+                let signature = self.clients.functions.iter().find(|(name, _)| *name == f);
+                let (_, names) = signature.expect("only known operations are parsed");
+                let request = (self.clients.parse)(&f, &unquote_arguments(names, &args))?;
                 let at = cluster.names.iter().position(|name| *name == node).unwrap_or(0);
                 drop(cluster);
                 return Ok(CommandOutput::Response(self.send_request(at, &*request)));
@@ -133,10 +134,10 @@ impl Members {
             ),
         };
         let mut cluster = self.lock_cluster();
-        cluster.event_log.add_sentence(SentenceKind::Phase, &text);
         if rate > 0 {
-            cluster.finish_result = None;
+            cluster.discard_final_check()?;
         }
+        cluster.event_log.add_sentence(SentenceKind::Phase, &text);
         drop(cluster);
         load.set_rate(rate);
         Ok(text)
@@ -150,7 +151,9 @@ impl Members {
                 format_thousands(TASKS_MAX)
             ));
         }
-        self.load_generator()?.enqueue_tasks(count);
+        let load = self.load_generator()?;
+        self.lock_cluster().discard_final_check()?;
+        load.enqueue_tasks(count);
         let text = match count {
             1 => "Adding 1 task.".to_owned(),
             _ => format!("Adding {} tasks.", format_thousands(count)),
@@ -179,49 +182,6 @@ impl Members {
             .load
             .ok_or("there is no load generator for this system; send requests with curl")?;
         Ok(self.load.get_or_init(|| LoadGenerator::new(Arc::clone(&self.cluster), begin)))
-    }
-
-    /// Ends all faults and the load, then verifies that every member has every acknowledged write.
-    fn run_final_check(&self) -> Result<String, String> {
-        let load = self.load.get().ok_or("there is nothing to check yet; start with load 12")?;
-        let mut cluster = self.lock_cluster();
-        cluster.change_cuts(|cuts, nodes| cuts.heal(&[], nodes));
-        for at in 0..cluster.members.len() {
-            if cluster.members[at].is_unstarted() {
-                continue;
-            }
-            let begun = if cluster.is_alive(at) {
-                cluster.set_paused(at, false).map(drop)
-            } else {
-                cluster.start_member(at)
-            };
-            begun.map_err(|error| format!("command failed: {error}"))?;
-        }
-        drop(cluster);
-        let is_complete = load.stop_and_verify();
-        let mut cluster = self.lock_cluster();
-        let count = |name: &str| cluster.verdict["counts"][name].as_u64().unwrap_or(0);
-        let (acknowledged, lost) = (format_thousands(count("acknowledged")), count("lost"));
-        let things = self.clients.things;
-        let (tone, verdict, text) = match lost {
-            _ if !is_complete => {
-                let text = "Some members did not respond to the final reads.".to_owned();
-                (SentenceKind::Unknown, Verdict::Unknown, text)
-            }
-            0 => {
-                let text =
-                    format!("{acknowledged} {things} were acknowledged, and none were lost.");
-                (SentenceKind::Ok, Verdict::Held, text)
-            }
-            lost => {
-                let lost = format_thousands(lost);
-                let text = format!("Of {acknowledged} acknowledged {things}, {lost} were lost.");
-                (SentenceKind::Broken, Verdict::Broken, text)
-            }
-        };
-        cluster.event_log.add_sentence(tone, &text);
-        cluster.finish_result = Some(json!({ "word": verdict.as_str(), "text": text }));
-        Ok(text)
     }
 }
 

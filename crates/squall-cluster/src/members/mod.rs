@@ -14,6 +14,7 @@ pub(crate) mod cluster;
 mod commands;
 mod cuts;
 mod event_log;
+mod final_check;
 pub mod load;
 mod panel;
 mod process;

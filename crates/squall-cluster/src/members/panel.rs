@@ -20,10 +20,16 @@ pub(super) fn spawn_panel_poller(cluster: Arc<Mutex<Cluster>>, panel: Panel) {
         let mut client = Client::new(members.iter().map(|at| format!("http://{at}")).collect());
         loop {
             thread::sleep(PANEL_POLL_INTERVAL);
-            if lock(&cluster).is_watched()
-                && let Some(data) = (panel.fetch)(&mut client)
-            {
-                lock(&cluster).panel = Some((panel.name, data));
+            if !lock(&cluster).is_watched() {
+                continue;
+            }
+
+            // After a failure, the client turns to the next member.
+            let data = members.iter().find_map(|_| (panel.fetch)(&mut client));
+            let mut cluster = lock(&cluster);
+            cluster.is_panel_stale = data.is_none();
+            if let Some(data) = data {
+                cluster.panel = Some((panel.name, data));
             }
         }
     });

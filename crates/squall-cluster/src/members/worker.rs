@@ -106,6 +106,16 @@ impl Worker {
         Ok(Ok(format!("{name} {verb}.")))
     }
 
+    /// Restarts or resumes the worker, and describes that. Returns `None` if it is running.
+    pub(super) fn end_fault(&mut self) -> io::Result<Option<String>> {
+        let action = match &self.child {
+            None => Action::Start(self.name.clone()),
+            Some(_) if self.is_paused => Action::Resume(self.name.clone()),
+            Some(_) => return Ok(None),
+        };
+        Ok(self.execute(&action)?.ok())
+    }
+
     /// Returns the worker's name and state, for pages.
     pub(super) fn to_json(&self) -> Value {
         let incarnation = match &self.child {

@@ -26,7 +26,7 @@ impl InteractiveRun {
         if self.is_finished && at_ns >= self.stage.simulated_ns {
             return Err("this run is over".to_owned());
         }
-        let mut at_us = self.stage.to_plan_us(at_ns);
+        let mut at_us = self.end_of_instant_us(at_ns);
         let (mut done, plan) = self.actions_until(at_us)?;
         // Give each action a distinct time, since ties would be resolved by their position in the
         // plan.
@@ -138,6 +138,7 @@ impl InteractiveRun {
             .push(stage.observer.scene.common_prefix_len(&self.stage.observer.scene));
         self.branch += 1;
         self.stage = stage;
+        self.seen_ns = at_ns;
         self.verdict = ProvisionalVerdict::default();
         (self.is_finished, self.save_failed) = (false, false);
         self.snapshots.retain(|mark| mark.simulated_ns <= at_ns);

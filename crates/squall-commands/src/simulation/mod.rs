@@ -11,6 +11,7 @@ mod finished_run;
 #[cfg(not(target_family = "wasm"))]
 pub(crate) mod live;
 mod observer;
+mod preview;
 mod reopened;
 pub(crate) mod scripted;
 mod simulator;
@@ -33,6 +34,7 @@ use squall_world::{Plan, node_id};
 use self::cause_search::{CauseSearch, PlanChange};
 use self::finished_run::FinishedRun;
 use self::observer::TraceObserver;
+use self::preview::PREVIEW_PREFIX;
 use self::simulator::Simulator;
 use self::verdict::ProvisionalVerdict;
 use crate::test::report;
@@ -75,6 +77,8 @@ pub(crate) struct InteractiveRun {
     verdict: ProvisionalVerdict,
     /// The time that a page displays, in ns since the start, and when the page reported it.
     displayed_time: Option<(u64, Instant)>,
+    /// The latest time of this branch that a page or the terminal has shown, in ns since the start.
+    seen_ns: u64,
     /// The report that the terminal has yet to print.
     report: Option<String>,
     is_finished: bool,
@@ -119,6 +123,7 @@ impl InteractiveRun {
             abandoned_timeline: None,
             verdict: ProvisionalVerdict::default(),
             displayed_time: None,
+            seen_ns: 0,
             report: None,
             is_finished: false,
             save_failed: false,
@@ -259,13 +264,18 @@ impl InteractiveRun {
         "Time is paused: type wait 2s first.".to_owned()
     }
 
-    /// Ends all faults, runs the final phase, then saves and checks the run. If an earlier attempt
-    /// to save it failed, only retries saving.
+    /// Ends all faults, runs the final phase, then saves and checks the run. The run keeps all that
+    /// the user has done and seen, even after `at_ns`. If an earlier attempt to save it failed,
+    /// only retries saving.
     fn finish(&mut self, at_ns: u64) -> Result<String, String> {
         if self.original.is_some() && self.is_finished && !self.save_failed {
             return Ok("This run is over. Type reset, or change it at an earlier time.".to_owned());
         }
         if !self.save_failed {
+            if self.is_finished {
+                return Err("this run is over".to_owned());
+            }
+            let at_ns = at_ns.max(self.reached_ns());
             // A saved run ends as its plan says.
             self.original.is_none().then(|| self.apply(at_ns, Action::Finish)).transpose()?;
             self.stage.run_to_end();
@@ -310,6 +320,71 @@ impl InteractiveRun {
         let past = is_past.then(|| self.replay_until(&current, at_ns, false)).transpose()?;
         let leader = past.as_ref().unwrap_or(&self.stage).observer.leader();
         Action::parse_with_leader(words, &plan.nodes, &functions, leader)
+    }
+
+    /// Executes a command from a page at `at_us`, or else a typed one.
+    fn execute(&mut self, at_us: Option<u64>, words: &str) -> Result<String, String> {
+        let action = self.parse_action(at_us, words)?;
+        let (known_ns, at_ns) = (self.stage.simulated_ns, self.action_time_ns(at_us));
+        let is_of_time =
+            matches!(action, Action::Wait(_) | Action::Step | Action::Back(_) | Action::Return);
+        if is_of_time && at_us.is_none() && self.displayed_ns().is_some() {
+            return Err(
+                "the open page controls time: enter this command there, or close the page".into()
+            );
+        }
+
+        // A page asks the user first, which the terminal cannot do.
+        if let (None, [first, ..]) = (at_us, self.undone_by(at_ns, &action)) {
+            return Err(format!(
+                "the page shows an earlier time, so this would undo {} and all later actions; \
+                 click Latest there, or enter the command there",
+                escape_for_display(&first.action.to_string())
+            ));
+        }
+
+        match action {
+            Action::Help(text) => {
+                let split = if self.has_elections() { ", split" } else { "" };
+                let saved = if self.original.is_some() { ", story, drop 1, reset" } else { "" };
+                Ok(format!("{text}, load 12{split}, wait 2s, step, back 2s, return{saved}"))
+            }
+            // A page already sends the instant after the one that it displays.
+            Action::Status => {
+                self.describe_status(if at_us.is_some() { at_ns } else { at_ns + 1_000 })
+            }
+            Action::Split => self.force_split_vote(at_ns),
+            Action::Back(time) => self.rewind(at_ns.saturating_sub(to_nanos(time))),
+            Action::Return => self.switch_timeline(),
+            Action::Wait(time) => {
+                if self.is_finished {
+                    return Err("this run is over".to_owned());
+                }
+                let from = self.stage.observer.descriptions.len();
+                self.stage.run_until(known_ns.saturating_add(to_nanos(time)));
+                self.verdict.check_history(&self.stage.plan, self.stage.world.partial_report());
+                let mut summary = self.stage.observer.format_events_since(from, true);
+                if let Some(text) = self.verdict.take_violation_message() {
+                    let gap = if summary.is_empty() { "" } else { "\n" };
+                    summary.push_str(&format!("{gap}Broken: {text}."));
+                }
+                Ok(summary)
+            }
+            Action::Step if at_us.is_some() => {
+                Err("on the page, use the buttons next to the clock to step".into())
+            }
+            Action::Step => self.step(),
+            Action::Message(MessageAction::Drop, message) if self.original.is_some() => {
+                self.drop_from_original(message)
+            }
+            Action::Finish => self.finish(at_ns),
+            Action::Ask { .. } => self.send_request(at_us, at_ns, action),
+            _ => {
+                let unseen = confirmation_message(&action);
+                let from = self.apply(at_ns, action)?;
+                Ok(unseen.unwrap_or_else(|| self.stage.observer.format_events_since(from, false)))
+            }
+        }
     }
 
     /// After a violation, starts a search for the actions that were necessary to cause it.
@@ -368,6 +443,7 @@ impl RunSource for InteractiveRun {
             "functions": function_names(&available_functions(&self.base_plan)),
             "can": can,
             "opening": self.original.as_ref().map(|it| it.opening_ns / 1_000),
+            "resume": self.resume_us(),
         }))
     }
 
@@ -388,13 +464,14 @@ impl RunSource for InteractiveRun {
                 self.save().ok();
             }
         }
+        self.seen_ns = self.seen_ns.max(self.displayed_ns().map_or(0, |_| self.now_ns()));
         if self.verdict.is_check_due() {
             self.verdict.check_history(&self.stage.plan, self.stage.world.partial_report());
         }
         self.start_cause_search();
         let keep = self.valid_row_count(request.branch, request.rows);
         let mut verdict = self.verdict.poll_json();
-        verdict["load"] = actions::current_load(&self.stage.plan).into();
+        verdict["load"] = self.load_at(self.now_ns()).into();
         self.add_story(&mut verdict);
         PollResponse {
             branch: self.branch,
@@ -407,60 +484,16 @@ impl RunSource for InteractiveRun {
     }
 
     fn act(&mut self, at_us: Option<u64>, words: &str) -> Result<String, String> {
-        if let Some(result) = self.act_on_original(words) {
-            return result;
+        if let Some((at_us, command)) = at_us.zip(words.strip_prefix(PREVIEW_PREFIX)) {
+            return Ok(self.preview(at_us, command).to_string());
         }
-        let action = self.parse_action(at_us, words)?;
-        let (known_ns, at_ns) = (self.stage.simulated_ns, self.action_time_ns(at_us));
-        let is_of_time =
-            matches!(action, Action::Wait(_) | Action::Step | Action::Back(_) | Action::Return);
-        if is_of_time && at_us.is_none() && self.displayed_ns().is_some() {
-            return Err(
-                "the open page controls time: enter this command there, or close the page".into()
-            );
+
+        let result = self.act_on_original(words).unwrap_or_else(|| self.execute(at_us, words));
+        // Without a page, the terminal shows all that has been simulated.
+        if at_us.is_none() && self.displayed_ns().is_none() {
+            self.seen_ns = self.stage.simulated_ns;
         }
-        match action {
-            Action::Help(text) => {
-                let split = if self.has_elections() { ", split" } else { "" };
-                let saved = if self.original.is_some() { ", story, drop 1, reset" } else { "" };
-                Ok(format!("{text}, load 12{split}, wait 2s, step, back 2s, return{saved}"))
-            }
-            // A page already sends the instant after the one that it displays.
-            Action::Status => {
-                self.describe_status(if at_us.is_some() { at_ns } else { at_ns + 1_000 })
-            }
-            Action::Split => self.force_split_vote(at_ns),
-            Action::Back(time) => self.rewind(at_ns.saturating_sub(to_nanos(time))),
-            Action::Return => self.switch_timeline(),
-            Action::Wait(time) => {
-                if self.is_finished {
-                    return Err("this run is over".to_owned());
-                }
-                let from = self.stage.observer.descriptions.len();
-                self.stage.run_until(known_ns.saturating_add(to_nanos(time)));
-                self.verdict.check_history(&self.stage.plan, self.stage.world.partial_report());
-                let mut summary = self.stage.observer.format_events_since(from, true);
-                if let Some(text) = self.verdict.take_violation_message() {
-                    let gap = if summary.is_empty() { "" } else { "\n" };
-                    summary.push_str(&format!("{gap}Broken: {text}."));
-                }
-                Ok(summary)
-            }
-            Action::Step if at_us.is_some() => {
-                Err("on the page, use the buttons next to the clock to step".into())
-            }
-            Action::Step => self.step(),
-            Action::Message(MessageAction::Drop, message) if self.original.is_some() => {
-                self.drop_from_original(message)
-            }
-            Action::Finish => self.finish(at_ns),
-            Action::Ask { .. } => self.send_request(at_us, at_ns, action),
-            _ => {
-                let unseen = confirmation_message(&action);
-                let from = self.apply(at_ns, action)?;
-                Ok(unseen.unwrap_or_else(|| self.stage.observer.format_events_since(from, false)))
-            }
-        }
+        result
     }
 
     fn report(&mut self) -> Option<String> {

@@ -172,3 +172,70 @@ fn a_load_has_room_until_the_run_is_over() {
     play.act(None, "load off").expect("less");
     assert_eq!(poll_updates(&mut play, PollRequest::default()).0.verdict["load"], 0);
 }
+
+/// Makes a page display this time.
+fn display(play: &mut InteractiveRun, at_us: u64) -> PollResponse {
+    poll_updates(play, PollRequest { until_us: at_us + SECOND, ..PollRequest::default() }).0
+}
+
+fn preview(play: &mut InteractiveRun, at_us: u64, words: &str) -> Value {
+    let text = play.act(Some(at_us), &format!("preview {words}")).expect("a preview never fails");
+    serde_json::from_str(&text).expect("a preview is JSON")
+}
+
+fn action_texts(play: &InteractiveRun) -> Vec<String> {
+    play.actions.iter().map(|done| done.action.to_string()).collect()
+}
+
+#[test]
+fn finish_on_a_rewound_page_keeps_all_actions() {
+    for at_us in [Some(SECOND / 2), None] {
+        let scratch = tempfile::tempdir().expect("a temporary directory");
+        let mut play = start_run("squall play echo --rate 0 --node-count 2");
+        play.store = scratch.path().to_owned();
+        assert_eq!(play.about()["resume"], Value::Null);
+        play.act(Some(2 * SECOND), "kill n1").expect("n1 is running");
+        display(&mut play, 3 * SECOND);
+        display(&mut play, SECOND / 2);
+        assert_eq!(play.about()["resume"], 3 * SECOND, "a new page opens at the end");
+
+        play.act(at_us, "finish").expect("the run is saved");
+        assert_eq!(action_texts(&play), ["kill n1", "finish"]);
+        assert!(play.stage.to_run_ns(play.actions[1].at_us) >= 3 * SECOND * 1_000);
+    }
+}
+
+#[test]
+fn a_command_on_a_rewound_page_undoes_nothing_unnoticed() {
+    let mut play = start_run("squall play lin-kv --rate 0");
+    play.act(Some(2 * SECOND), "load 5").expect("the rate is allowed");
+    assert_eq!(display(&mut play, 2 * SECOND).verdict["load"], 5);
+    assert_eq!(display(&mut play, SECOND).verdict["load"], 0);
+
+    assert_eq!(preview(&mut play, SECOND, "kill n3")["undoes"], json!(["load 5"]));
+    assert_eq!(preview(&mut play, SECOND, "status")["undoes"], json!([]));
+    let why = play.act(None, "kill n3").expect_err("the terminal cannot ask");
+    assert!(why.contains("would undo load 5"), "{why}");
+    assert_eq!(action_texts(&play), ["load 5"]);
+}
+
+#[test]
+fn actions_at_one_displayed_time_are_all_kept() {
+    let mut play = start_run("squall play lin-kv --rate 0");
+    let commands = ["kill n1", "kill n2", "kill n3", "kill n4"];
+    for words in commands {
+        display(&mut play, SECOND);
+        play.act(None, words).expect(words);
+    }
+    assert_eq!(action_texts(&play), commands);
+}
+
+#[test]
+fn a_page_moves_by_any_duration_that_the_terminal_accepts() {
+    let mut play = start_run("squall play echo --rate 0");
+    for words in ["back 2s", "back 2 s", "/Back 2 seconds", "back 2000 ms"] {
+        assert_eq!(preview(&mut play, SECOND, words), json!({ "back": 2 * SECOND }), "{words}");
+    }
+    assert_eq!(preview(&mut play, SECOND, "wait 1 s"), json!({ "wait": SECOND }));
+    assert_eq!(preview(&mut play, SECOND, "/return"), json!({ "return": true }));
+}

@@ -9,7 +9,7 @@ use super::cuts::partition_links;
 use super::{LINE_CHARS_MAX, Scene};
 use crate::run::format_targets;
 use crate::text::truncate;
-use crate::wording::{format_truncated, key_name};
+use crate::wording::{format_stored, format_truncated, key_name};
 
 /// The error for a request that timed out.
 const NET_TIMEOUT: &str = "net-timeout";
@@ -327,20 +327,20 @@ fn describe_operation(f: &str, value: &Value, has_key: bool) -> String {
     let pair = value.as_list().filter(|list| list.len() == 2);
     match (f, pair) {
         ("read", Some([key, value])) if has_key => {
-            format!("read {} = {}", key_name(key), format_truncated(value))
+            format!("read {} = {}", key_name(key), format_stored(value))
         }
         ("peek", Some([key, value])) => {
-            format!("saw {} = {}, which may be stale,", key_name(key), format_truncated(value))
+            format!("saw {} = {}, which may be stale,", key_name(key), format_stored(value))
         }
         ("poke", Some([key, value])) => {
             format!(
                 "wrote {} = {}, which may not be replicated yet,",
                 key_name(key),
-                format_truncated(value)
+                format_stored(value)
             )
         }
         ("write", Some([key, value])) => {
-            format!("wrote {} = {}", key_name(key), format_truncated(value))
+            format!("wrote {} = {}", key_name(key), format_stored(value))
         }
         ("cas", Some([key, change])) => match change.as_list() {
             Some([from, to]) => {

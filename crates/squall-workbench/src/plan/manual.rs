@@ -177,6 +177,7 @@ mod tests {
                 r#""type":"write","msg_id":1,"key":"x","value":"1.50""#,
                 r#"["x","1.50"]"#,
             ),
+            ("lin-kv", r#"read "é""#, r#""type":"read","msg_id":1,"key":"é""#, r#"["é",null]"#),
             ("lin-kv", "read 0", r#""type":"read","msg_id":1,"key":0"#, "[0,null]"),
             ("broadcast", "broadcast 7", r#""type":"broadcast","msg_id":1,"message":7"#, "7"),
             ("broadcast", "read", r#""type":"read","msg_id":1"#, "null"),

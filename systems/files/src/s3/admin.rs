@@ -128,7 +128,7 @@ async fn describe_shard(server: &Server, member: u8, name: ShardName) -> Value {
         true => "data",
         false => "parity",
     };
-    json!({ "member": member, "role": role, "state": state })
+    json!({ "member": member, "role": role, "state": state, "needed": name.data })
 }
 
 async fn demo_upload(server: &Server, path: String) -> Result<Value, Error> {

@@ -4,6 +4,7 @@ mod batch;
 mod summary;
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Instant;
@@ -20,7 +21,7 @@ use squall_cluster::{RequestOutcome, WebRequest};
 /// The type of the load's tasks.
 const TASK_TYPE: &str = "squall-load";
 /// The guarantee that the load checks.
-const GUARANTEE: &str = "every accepted task is completed";
+const GUARANTEE: &str = "no accepted task is lost";
 /// Maximum number of accepted tasks not yet known to be complete. At this limit, no more are added.
 const PENDING_TASKS_MAX: usize = 10_000;
 
@@ -29,6 +30,8 @@ struct LoadState {
     tally: Arc<Tally>,
     /// Accepted tasks not yet known to be complete, least recently checked first.
     pending: Mutex<VecDeque<String>>,
+    /// The tasks of batches that are not yet known to be finished, or even accepted.
+    batch_remaining: AtomicU64,
 }
 
 /// Starts the clients of a queue.
@@ -39,7 +42,11 @@ pub(super) fn start_clients(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> 
     }
 
     let tally = Arc::new(Tally::new(cluster, pacer, GUARANTEE));
-    let shared = Arc::new(LoadState { tally: Arc::clone(&tally), pending: Mutex::default() });
+    let shared = Arc::new(LoadState {
+        tally: Arc::clone(&tally),
+        pending: Mutex::default(),
+        batch_remaining: AtomicU64::new(0),
+    });
     tally.start_clients(|| {
         let shared = Arc::clone(&shared);
         move |user, slot| shared.run_operation(user, slot)
@@ -49,14 +56,19 @@ pub(super) fn start_clients(cluster: Arc<Mutex<Cluster>>, pacer: Arc<Pacer>) -> 
 
 impl Clients for LoadState {
     fn put(self: Arc<Self>, count: u64) {
-        thread::spawn(move || Batch::new(&self.tally).run(count));
+        self.batch_remaining.fetch_add(count, Ordering::SeqCst);
+        thread::spawn(move || Batch::new(&self.tally).run(count, &self.batch_remaining));
+    }
+
+    fn unfinished_count(&self) -> u64 {
+        self.batch_remaining.load(Ordering::SeqCst) + lock(&self.pending).len() as u64
     }
 
     /// Waits until every accepted task has finished.
     fn finish(&self) -> bool {
         let deadline = Instant::now() + FINISH_MAX;
         let mut client = self.tally.client();
-        let is_over = || !self.tally.is_busy() && lock(&self.pending).is_empty();
+        let is_over = || !self.tally.is_busy() && self.unfinished_count() == 0;
         while !is_over() && Instant::now() < deadline {
             let Some(id) = self.next_pending() else {
                 thread::sleep(RETRY_DELAY);

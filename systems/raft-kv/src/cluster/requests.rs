@@ -12,6 +12,8 @@ use squall_cluster::{Request, RequestOutcome};
 /// The prefix of the keys that the background load writes. The load deletes these keys when it
 /// starts, so the prefix is one that applications are unlikely to use.
 pub(super) const LOAD_KEY_PREFIX: &str = "squall-load";
+/// The largest integer that JavaScript never rounds.
+const EXACT_NUMBER_MAX: u64 = (1 << 53) - 1;
 
 /// A request for a single key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -159,7 +161,9 @@ impl Request for KeyRequest {
     }
 }
 
-/// Converts a value to JSON, as a number if it parses as one.
+/// Converts a value to JSON. It becomes a number only if the page shows that as the same text.
 fn value_to_json(value: &str) -> Value {
-    value.parse::<i64>().map_or_else(|_| value.into(), Into::into)
+    let is_exact =
+        |number: &i64| number.unsigned_abs() <= EXACT_NUMBER_MAX && number.to_string() == value;
+    value.parse().ok().filter(is_exact).map_or_else(|| value.into(), Into::into)
 }

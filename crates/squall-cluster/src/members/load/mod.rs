@@ -46,6 +46,11 @@ pub trait Clients: std::fmt::Debug + Send + Sync {
 
     /// Adds a batch of tasks and tracks each until it finishes. Only queue clients implement this.
     fn put(self: Arc<Self>, _count: u64) {}
+
+    /// Returns the number of tasks that are not known to have finished.
+    fn unfinished_count(&self) -> u64 {
+        0
+    }
 }
 
 /// Starts the clients of a system.
@@ -77,6 +82,11 @@ impl LoadGenerator {
     /// See [`Clients::put`].
     pub(super) fn enqueue_tasks(&self, count: u64) {
         Arc::clone(&self.clients).put(count);
+    }
+
+    /// See [`Clients::unfinished_count`].
+    pub(super) fn unfinished_count(&self) -> u64 {
+        self.clients.unfinished_count()
     }
 
     /// Stops the load and verifies every acknowledged operation; see [`Clients::finish`].

@@ -1,6 +1,7 @@
 //! A batch of tasks added by the user, whose outcome is summarized in one sentence.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::thread;
 
 use crate::client::Client;
@@ -37,8 +38,9 @@ impl<'s> Batch<'s> {
         }
     }
 
-    /// Adds the tasks, polls them until all have finished, and reports the outcome.
-    pub(super) fn run(mut self, count: u64) {
+    /// Adds the tasks, polls them until all have finished, and reports the outcome. Each finished
+    /// task is subtracted from `remaining`.
+    pub(super) fn run(mut self, count: u64, remaining: &AtomicU64) {
         // An idempotency key ensures that a task sent twice is enqueued only once.
         let batch = now_ms();
         for number in 1..=count {
@@ -48,7 +50,9 @@ impl<'s> Batch<'s> {
             self.tally.publish_counts();
         }
         while let Some(id) = self.pending.pop_front() {
-            if !self.poll_task(&id) {
+            if self.poll_task(&id) {
+                remaining.fetch_sub(1, Ordering::SeqCst);
+            } else {
                 self.pending.push_back(id);
                 thread::sleep(RETRY_DELAY);
             }

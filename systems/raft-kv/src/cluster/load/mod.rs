@@ -184,16 +184,15 @@ impl LoadState {
             let count = events.len() as u64;
             let broken = checker.process_events(events);
             let mut verdict = checker.verdict();
-            let mut seen = lock(&self.history);
-            seen.checked_count += count;
-            let LoadHistory { acknowledged, refused, unknown, .. } = *seen;
-            drop(seen);
+            let LoadHistory { acknowledged, refused, unknown, .. } = *lock(&self.history);
             let lost = checker.lost_write_count();
             verdict["counts"] = json!({
                 "acknowledged": acknowledged, "refused": refused, "unknown": unknown, "lost": lost,
             });
             verdict["load"] = rate.into();
             self.publish_verdict(verdict, broken);
+            // The final check reads the verdict as soon as all events count as checked.
+            lock(&self.history).checked_count += count;
         }
     }
 
