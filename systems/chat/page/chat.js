@@ -105,6 +105,8 @@ let guest = '';
 let user = own;
 /** The last private message of each name. @type {Map<string, number>} */
 const lastPrivate = new Map();
+/** @type {Map<string, number>} */
+const privateTimestamps = new Map();
 /** Private messages, to be seen in every room.
  * @type {{ line: HTMLElement, timestamp: number }[]} */
 const whispers = [];
@@ -121,7 +123,8 @@ function hello(name = user) {
   wanted = name;
   // All that were said to it alone are shown again when the page is new.
   const token = proofOf(name, !name.startsWith(GUEST) && !signedIn);
-  send({ type: 'hello', user: name, token, last_seq: lastPrivate.get(name) ?? 0 });
+  const last = { last_seq: lastPrivate.get(name) ?? 0, last_timestamp: privateTimestamps.get(name) };
+  send({ type: 'hello', user: name, token, ...last });
 }
 
 /** @param {object} frame */
@@ -202,7 +205,8 @@ function enter(name, known) {
   known.older = [];
   // The last message comes once more: if it is another one, so is the whole history.
   const last = Math.max(0, known.last - 1);
-  if (known.isKnown) send({ type: 'resume', room: name, last_seq: last });
+  const last_timestamp = known.messages.get(last)?.timestamp;
+  if (known.isKnown) send({ type: 'resume', room: name, last_seq: last, last_timestamp });
   else send({ type: 'join', room: name });
 }
 
@@ -291,6 +295,7 @@ const HEARD = /** @type {Record<string, (data: any) => void>} */ ({
   },
   private({ from, content, timestamp, sequence }) {
     lastPrivate.set(user, sequence);
+    privateTimestamps.set(user, timestamp);
     const made = line({ user: from, content, timestamp, sequence }, 'privately to you');
     made.className = 'private';
     whisper(made, timestamp);
