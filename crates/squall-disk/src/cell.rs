@@ -290,7 +290,7 @@ fn decode_header(copy: &[u8], group: u32) -> Option<Header> {
 }
 
 /// Returns the size class of a file, if it belongs to `cell`.
-fn parse_size_class(file_name: &str, cell: &str) -> Option<u32> {
+pub(crate) fn parse_size_class(file_name: &str, cell: &str) -> Option<u32> {
     let class = file_name.strip_prefix(cell)?.strip_prefix('.')?.strip_suffix(Cell::SUFFIX)?;
-    class.parse().ok().filter(|class| (12..=32).contains(class))
+    class.parse().ok().filter(|number| (12..=32).contains(number) && class.len() == 2)
 }

@@ -8,28 +8,26 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use squall_collections::sort;
 use squall_node::DiskError;
 
 use crate::device::{Device, FileId, SyncMark};
 use crate::journal::{self, Journal};
 use crate::log::Log;
+use crate::names::{RENAME_SUFFIX, list_store_files};
 use crate::removal::RemovalQueue;
 use crate::space::{
-    SPARE_FILE, Spare, available_bytes, is_out_of_descriptors, is_out_of_space, preallocate_range,
+    Spare, available_bytes, is_out_of_descriptors, is_out_of_space, preallocate_range,
 };
 use crate::sync::{FileWrites, PendingWrite, SyncJob, push_pending_write, write_all_at};
 
 /// The file written by [`Device::leave`]: `crc32c u32 · length u32 · text`.
 const HINT_FILE: &str = "DURABLE";
-/// The temporary suffix of a file while its directory entry is being rewritten.
-pub(crate) const RENAME_SUFFIX: &str = ".renewed";
 /// The free space is measured again after this many syncs, since other programs change it too.
 const SYNCS_PER_MEASUREMENT: u64 = 64;
 /// A journal is created once a single sync covers this many logs. One Raft group has fewer.
 const JOURNALED_LOGS_MIN: usize = 3;
 
-/// A directory of real files.
+/// A directory of real files. It lists only those of cells and logs.
 ///
 /// Writes are buffered in memory until a sync. The sync writes each contiguous range at once, then
 /// calls `fdatasync` on each file, and `fsync` on the directory if its entries have changed. A
@@ -83,7 +81,7 @@ pub struct FileDevice {
 /// `pending_writes`.
 #[derive(Debug)]
 struct OpenFile {
-    name: String,
+    name: Arc<str>,
     /// `None` once the file is removed, since an open handle would keep its space allocated.
     file: Option<Arc<File>>,
     length: u64,
@@ -180,12 +178,14 @@ impl FileDevice {
 
     /// Collects everything that a sync starting now must cover.
     fn build_sync_job(&mut self) -> SyncJob {
-        let mut must_fail = self.failing_sync == Some(self.sync_count);
+        let mut failure = (self.failing_sync == Some(self.sync_count))
+            .then(|| io_error(&self.directory, &io::Error::other("some files cannot be synced")));
         if self.needs_initial_sync {
             // Fail the sync if a file cannot be included, so that it does not count as durable.
-            let names = self.names();
-            let mut opened = names.iter().flatten().map(|name| self.open(name).is_ok());
-            must_fail |= !opened.all(|is_open| is_open) || names.is_err();
+            let opened = self
+                .names()
+                .and_then(|names| names.iter().try_for_each(|name| self.open(name).map(drop)));
+            failure = failure.or(opened.err());
         }
         let inherited = self.needs_initial_sync;
         let mut has_names = std::mem::take(&mut self.names_changed) || inherited;
@@ -224,7 +224,7 @@ impl FileDevice {
             files,
             directory: has_names.then(|| Arc::clone(&self.directory_handle)),
             path: self.directory.clone(),
-            must_fail,
+            failure,
             is_write_only: self.skips_fsync,
             removed: self.removals.take_next_batch(),
             spare: (!self.spare.can_preallocate).then(|| Arc::clone(&self.spare)),
@@ -259,7 +259,7 @@ impl Device for FileDevice {
     /// Renames the file and renames it back, since a directory entry is rewritten only if it
     /// changes.
     fn renew_name(&mut self, file: FileId) -> Result<(), DiskError> {
-        let path = self.directory.join(&self.files[file.index()].name);
+        let path = self.directory.join(&*self.files[file.index()].name);
         let mut other = path.clone().into_os_string();
         other.push(RENAME_SUFFIX);
         let renamed = fs::rename(&path, &other).and_then(|()| fs::rename(&other, &path));
@@ -275,7 +275,7 @@ impl Device for FileDevice {
     }
 
     fn open(&mut self, name: &str) -> Result<FileId, DiskError> {
-        let is_it = |handle: &OpenFile| handle.file.is_some() && handle.name == name;
+        let is_it = |handle: &OpenFile| handle.file.is_some() && *handle.name == *name;
         if let Some(at) = self.files.iter().position(is_it) {
             return Ok(FileId::new(at));
         }
@@ -311,7 +311,7 @@ impl Device for FileDevice {
         })?;
         self.names_changed |= is_new;
         self.files.push(OpenFile {
-            name: name.to_owned(),
+            name: name.into(),
             file: Some(Arc::new(file)),
             length,
             reserved: length,
@@ -326,7 +326,7 @@ impl Device for FileDevice {
     fn remove(&mut self, file: FileId) -> Result<(), DiskError> {
         let handle = &mut self.files[file.index()];
         if let Some(file) = handle.file.take() {
-            self.removals.add(&handle.name, self.directory.join(&handle.name), file);
+            self.removals.add(&handle.name, self.directory.join(&*handle.name), file);
         }
         (handle.pending_writes, handle.journaled) = (Vec::new(), Vec::new());
         self.names_changed = true;
@@ -342,7 +342,7 @@ impl Device for FileDevice {
         let overlay =
             handle.in_flight_writes.iter().chain(&handle.journaled).chain(&handle.pending_writes);
         read_with_overlay(Some(handle.file()?), handle.length, overlay, offset, into)
-            .map_err(|error| io_error(handle.name.as_ref(), &error))
+            .map_err(|error| io_error(&self.directory.join(&*handle.name), &error))
     }
 
     fn write_at(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {
@@ -432,24 +432,8 @@ pub(crate) fn read_hint(directory: &Path) -> Option<String> {
     String::from_utf8(text[..length].to_vec()).ok().filter(|_| is_intact)
 }
 
-/// Returns the sorted names of a directory's files, except those of the device itself.
 pub(crate) fn list_files(directory: &Path) -> Result<Vec<String>, DiskError> {
-    let list = || -> io::Result<Vec<String>> {
-        let mut names = Vec::new();
-        for entry in fs::read_dir(directory)? {
-            let entry = entry?;
-            if let (true, Ok(name)) =
-                (entry.file_type()?.is_file(), entry.file_name().into_string())
-                && ![crate::lock::FILE_NAME, SPARE_FILE, HINT_FILE, journal::FILE_NAME]
-                    .contains(&&*name)
-            {
-                names.push(name);
-            }
-        }
-        sort::ascending(&mut names);
-        Ok(names)
-    };
-    list().map_err(|error| io_error(directory, &error))
+    list_store_files(directory).map_err(|error| io_error(directory, &error))
 }
 
 /// Reads from a file of `length` bytes, as it will be once the `overlay` has been written to it.
@@ -490,7 +474,11 @@ impl OpenFile {
         let mut pieces = std::mem::take(&mut self.journaled);
         pieces.append(&mut self.pending_writes);
         self.in_flight_writes = Arc::new(pieces);
-        Some((Arc::clone(self.file.as_ref()?), Arc::clone(&self.in_flight_writes)))
+        Some(FileWrites {
+            name: Arc::clone(&self.name),
+            file: Arc::clone(self.file.as_ref()?),
+            pieces: Arc::clone(&self.in_flight_writes),
+        })
     }
 
     fn file(&self) -> Result<&Arc<File>, DiskError> {
@@ -536,6 +524,11 @@ pub(crate) fn create_dir_durably(directory: &Path) -> io::Result<()> {
 
 pub(crate) fn io_error(path: &Path, error: &io::Error) -> DiskError {
     DiskError::Failed(format!("{}: {error}", path.display()))
+}
+
+/// Adds a file's name to an error that the caller reports for its directory.
+pub(crate) fn name_file(name: &str, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{name}: {error}"))
 }
 
 /// Makes a directory's entries durable. This is possible only on Unix.

@@ -23,7 +23,7 @@ use squall_node::binary::{Reader, put_bytes, put_u64};
 use squall_node::{DiskError, WireError};
 
 use crate::direct::BLOCK_BYTES;
-use crate::file::{io_error, sync_directory};
+use crate::file::{io_error, name_file, sync_directory};
 use crate::log::Log;
 use crate::sync::{FileWrites, PendingWrite, push_pending_write, write_all_at};
 
@@ -44,6 +44,7 @@ const NAME_BYTES_MAX: usize = 255;
 ///   lap.
 #[derive(Debug)]
 pub(crate) struct Journal {
+    name: Arc<str>,
     file: Arc<File>,
     cycle: u64,
     /// The offset of the next record.
@@ -59,14 +60,18 @@ impl Journal {
         // The lock tells `replay` that the journal is in use. Not every file system supports it.
         file.try_lock().ok();
         let file = Arc::new(file);
-        let zeros = (
-            Arc::clone(&file),
-            Arc::new(vec![PendingWrite { offset: 0, bytes: vec![0; FILE_BYTES], is_direct: true }]),
-        );
+        let zeros = PendingWrite { offset: 0, bytes: vec![0; FILE_BYTES], is_direct: true };
         // Stale client data follows the last record. A random lap number keeps it from passing as a
         // valid record.
         let cycle = RandomState::new().hash_one(FILE_NAME);
-        (Self { file, cycle, end: 0, tail: Vec::new() }, zeros)
+        let journal = Self { name: FILE_NAME.into(), file, cycle, end: 0, tail: Vec::new() };
+        let zeros = journal.writes_of(zeros);
+        (journal, zeros)
+    }
+
+    fn writes_of(&self, piece: PendingWrite) -> FileWrites {
+        let pieces = Arc::new(vec![piece]);
+        FileWrites { name: Arc::clone(&self.name), file: Arc::clone(&self.file), pieces }
     }
 
     /// Returns the journal write that makes these log pieces durable, or `None` if they do not fit.
@@ -97,7 +102,7 @@ impl Journal {
         self.tail.extend_from_slice(&bytes[bytes.len() - bytes.len() % BLOCK_BYTES..]);
         let piece = PendingWrite { offset: (self.end - start) as u64, bytes, is_direct: true };
         self.end += size;
-        Some((Arc::clone(&self.file), Arc::new(vec![piece])))
+        Some(self.writes_of(piece))
     }
 
     /// Returns the size of this lap's records, which the next checkpoint writes to the logs.
@@ -132,10 +137,13 @@ pub(crate) fn replay(directory: &Path) -> io::Result<()> {
             if !logs.contains_key(&name) {
                 logs.insert(name.clone(), open_log(directory, &name, true)?);
             }
-            logs[&name].iter().try_for_each(|file| write_all_at(file, offset, piece))?;
+            let written = logs[&name].iter().try_for_each(|file| write_all_at(file, offset, piece));
+            written.map_err(|error| name_file(&name, &error))?;
         }
     }
-    logs.values().flatten().try_for_each(File::sync_data)?;
+    for (name, log) in logs.iter() {
+        log.iter().try_for_each(File::sync_data).map_err(|error| name_file(name, &error))?;
+    }
     if is_in_use {
         return Ok(());
     }
@@ -236,7 +244,9 @@ fn is_checkpointed(directory: &Path, record: &Record<'_>) -> io::Result<bool> {
         let Some(log) = open_log(directory, &name, false)? else { continue };
         let mut stored = vec![0; piece.len()];
         match log.read_exact_at(&mut stored, offset) {
-            Err(error) if error.kind() != ErrorKind::UnexpectedEof => return Err(error),
+            Err(error) if error.kind() != ErrorKind::UnexpectedEof => {
+                return Err(name_file(&name, &error));
+            }
             Ok(()) if stored == piece => {}
             _ => return Ok(false),
         }
@@ -255,6 +265,6 @@ fn open_log(directory: &Path, name: &str, is_writable: bool) -> io::Result<Optio
     }
     match OpenOptions::new().read(true).write(is_writable).open(directory.join(name)) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
-        opened => opened.map(Some),
+        opened => opened.map(Some).map_err(|error| name_file(name, &error)),
     }
 }

@@ -21,6 +21,7 @@
 //! - Damage to data that was known to be durable is reported as
 //!   [`DiskError::Corrupt`](squall_node::DiskError), and never appears as an empty disk or a
 //!   shorter log.
+//! - A file whose name a store would not choose is never opened, renamed or removed.
 //!
 //! # What this does not do
 //!
@@ -48,6 +49,7 @@ mod file;
 mod journal;
 mod lock;
 mod memory;
+mod names;
 mod read_only;
 mod removal;
 mod space;
@@ -58,6 +60,7 @@ pub use device::{Device, FileId, SECTOR_BYTES, SyncMark};
 pub use file::FileDevice;
 pub use lock::{DirectoryLock, LockError};
 pub use memory::{DiskFault, MemoryDevice};
+pub use names::list_store_files;
 pub use read_only::ReadOnlyDevice;
 pub use store::{CELL_BYTES_MAX, PAYLOAD_BYTES_MAX, SEGMENT_BYTES_MAX, Store};
 pub use sync::SyncJob;

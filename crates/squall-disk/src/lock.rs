@@ -4,8 +4,10 @@ use std::fs::{self, File, OpenOptions, TryLockError};
 use std::io::{self, Write};
 use std::path::Path;
 
+use crate::file::name_file;
+
 /// The name of the lock file. No store uses this name for data.
-pub(crate) const FILE_NAME: &str = "LOCK";
+const FILE_NAME: &str = "LOCK";
 /// The prefix of the lock file's contents.
 const HOLDER_PREFIX: &str = "process ";
 
@@ -40,7 +42,7 @@ impl DirectoryLock {
         }
         let mut options = OpenOptions::new();
         let file = options.read(true).write(true).create(true).truncate(false).open(&path);
-        let mut file = file.map_err(LockError::Io)?;
+        let mut file = file.map_err(lock_file_error)?;
         check_locked(file.try_lock(), &path)?;
         let mut write = || -> io::Result<()> {
             file.set_len(0)?;
@@ -48,7 +50,7 @@ impl DirectoryLock {
         };
         match write() {
             // The contents only improve an error message, and a node must start on a full disk.
-            Err(error) if !crate::space::is_out_of_space(&error) => Err(LockError::Io(error)),
+            Err(error) if !crate::space::is_out_of_space(&error) => Err(lock_file_error(error)),
             _ => Ok(Self { _file: file }),
         }
     }
@@ -59,7 +61,7 @@ impl DirectoryLock {
     /// Fails if a node is running there, or the lock file cannot be read.
     pub fn acquire_shared(directory: &Path) -> Result<Self, LockError> {
         let path = directory.join(FILE_NAME);
-        let file = File::open(&path).map_err(LockError::Io)?;
+        let file = File::open(&path).map_err(lock_file_error)?;
         check_locked(file.try_lock_shared(), &path)?;
         Ok(Self { _file: file })
     }
@@ -70,8 +72,12 @@ fn check_locked(outcome: Result<(), TryLockError>, path: &Path) -> Result<(), Lo
         TryLockError::WouldBlock => {
             LockError::Taken(fs::read_to_string(path).unwrap_or_default().trim().to_owned())
         }
-        TryLockError::Error(error) => LockError::Io(error),
+        TryLockError::Error(error) => lock_file_error(error),
     })
+}
+
+fn lock_file_error(error: io::Error) -> LockError {
+    LockError::Io(name_file(FILE_NAME, &error))
 }
 
 /// Returns the name of a file that shows that the directory belongs to another program. A directory
@@ -83,7 +89,7 @@ fn find_foreign_file(directory: &Path) -> io::Result<Option<String>> {
         }
         Ok(_) => return Ok(Some(FILE_NAME.to_owned())),
         Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-        Err(error) => return Err(error),
+        Err(error) => return Err(name_file(FILE_NAME, &error)),
     }
     for entry in fs::read_dir(directory)? {
         let entry = entry?;

@@ -8,8 +8,9 @@ use squall_collections::sort;
 use squall_node::DiskError;
 
 use crate::device::{Device, FileId, SyncMark};
-use crate::file::{RENAME_SUFFIX, io_error, list_files, read_hint, read_with_overlay};
+use crate::file::{io_error, list_files, read_hint, read_with_overlay};
 use crate::journal::{self, JournaledWrites};
+use crate::names::RENAME_SUFFIX;
 use crate::sync::{PendingWrite, push_pending_write};
 
 /// The files of a stopped node, as its next incarnation would find them. The writes of the journal
@@ -109,7 +110,7 @@ impl Device for ReadOnlyDevice {
     fn read_at(&mut self, file: FileId, offset: u64, into: &mut [u8]) -> Result<usize, DiskError> {
         let OverlaidFile { name, file, length, writes, .. } = &self.files[file.index()];
         read_with_overlay(file.as_ref(), *length, writes.iter(), offset, into)
-            .map_err(|error| io_error(name.as_ref(), &error))
+            .map_err(|error| io_error(&self.directory.join(name), &error))
     }
 
     fn write_at(&mut self, file: FileId, offset: u64, bytes: &[u8]) -> Result<(), DiskError> {

@@ -13,7 +13,7 @@ use crate::device::SECTOR_BYTES;
 
 /// A ballast file that is deleted when the disk fills up. The node can then still write the votes,
 /// short entries and small snapshots that it needs to free space.
-pub(crate) const SPARE_FILE: &str = "SPARE";
+const SPARE_FILE: &str = "SPARE";
 pub(crate) const SPARE_BYTES: u64 = 4 << 20;
 /// A file that exists only briefly, while a directory is being opened.
 const PROBE_FILE: &str = ".probe";

@@ -455,7 +455,7 @@ const fn is_corruption_error(error: &DiskError) -> bool {
 }
 
 /// Returns whether `name` is a valid name for a cell or log.
-fn is_valid_name(name: &str) -> bool {
+pub(crate) fn is_valid_name(name: &str) -> bool {
     let is_valid = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
     !name.is_empty() && name.bytes().all(is_valid)
 }

@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
@@ -32,7 +32,12 @@ pub(crate) fn push_pending_write(pieces: &mut Vec<PendingWrite>, offset: u64, by
 }
 
 /// A file and the pieces to write to it.
-pub(crate) type FileWrites = (Arc<File>, Arc<Vec<PendingWrite>>);
+#[derive(Debug)]
+pub(crate) struct FileWrites {
+    pub(crate) name: Arc<str>,
+    pub(crate) file: Arc<File>,
+    pub(crate) pieces: Arc<Vec<PendingWrite>>,
+}
 
 /// A sync that can run on any thread.
 #[derive(Debug)]
@@ -41,7 +46,8 @@ pub struct SyncJob {
     /// The directory to sync, if its entries have changed.
     pub(crate) directory: Option<Arc<File>>,
     pub(crate) path: PathBuf,
-    pub(crate) must_fail: bool,
+    /// The error that the sync returns without writing anything.
+    pub(crate) failure: Option<DiskError>,
     pub(crate) is_write_only: bool,
     /// Files that are deleted when the job is dropped.
     pub(crate) removed: Vec<Arc<PendingRemoval>>,
@@ -60,7 +66,7 @@ impl SyncJob {
     /// Returns whether this is a minimal sync: a small write to at most one file.
     #[must_use]
     pub fn is_small(&self) -> bool {
-        let pieces = self.files.iter().flat_map(|(_, pieces)| pieces.iter());
+        let pieces = self.files.iter().flat_map(|writes| writes.pieces.iter());
         let bytes: usize = pieces.map(|piece| piece.bytes.len()).sum();
         let others = self.directory.is_some() || !self.removed.is_empty() || self.spare.is_some();
         self.files.len() <= 1 && bytes <= SMALL_JOB_BYTES && !others
@@ -80,19 +86,25 @@ impl SyncJob {
     /// # Errors
     /// See [`SyncJob::run`].
     pub fn sync(&self) -> Result<(), DiskError> {
-        let run = || -> io::Result<()> {
-            if self.must_fail {
-                return Err(io::Error::other("some files cannot be synced"));
-            }
+        if let Some(failure) = &self.failure {
+            return Err(failure.clone());
+        }
 
-            let spare = self.spare.as_deref();
-            if self.is_write_only {
-                return self.files.iter().try_for_each(|file| write_patiently(file, spare));
-            }
-            sync_files(&self.files, spare)?;
-            self.directory.as_deref().map_or(Ok(()), File::sync_all)
-        };
-        run().map_err(|error| io_error(&self.path, &error))
+        let spare = self.spare.as_deref();
+        if self.is_write_only {
+            return self.files.iter().try_for_each(|writes| {
+                write_patiently(writes, spare).map_err(|error| writes.error(&self.path, &error))
+            });
+        }
+        sync_files(&self.path, &self.files, spare)?;
+        let synced = self.directory.as_deref().map_or(Ok(()), File::sync_all);
+        synced.map_err(|error| io_error(&self.path, &error))
+    }
+}
+
+impl FileWrites {
+    fn error(&self, directory: &Path, error: &io::Error) -> DiskError {
+        io_error(&directory.join(&*self.name), error)
     }
 }
 
@@ -101,11 +113,15 @@ impl SyncJob {
 const PARALLEL_SYNCS_MAX: usize = 12;
 
 /// Writes and syncs each file, in no particular order.
-fn sync_files(files: &[FileWrites], spare: Option<&Spare>) -> io::Result<()> {
-    let each = |files: &[FileWrites]| -> io::Result<()> {
-        for written in files {
-            write_patiently(written, spare)?;
-            written.0.sync_data()?;
+fn sync_files(
+    directory: &Path,
+    files: &[FileWrites],
+    spare: Option<&Spare>,
+) -> Result<(), DiskError> {
+    let each = |files: &[FileWrites]| -> Result<(), DiskError> {
+        for writes in files {
+            let synced = write_patiently(writes, spare).and_then(|()| writes.file.sync_data());
+            synced.map_err(|error| writes.error(directory, &error))?;
         }
         Ok(())
     };
@@ -124,7 +140,7 @@ fn sync_files(files: &[FileWrites], spare: Option<&Spare>) -> io::Result<()> {
         }
         outcome = outcome.and(each(mine));
         for worker in workers {
-            let panicked = || Err(io::Error::other("a sync thread panicked"));
+            let panicked = || Err(io_error(directory, &io::Error::other("a sync thread panicked")));
             outcome = outcome.and(worker.join().unwrap_or_else(|_| panicked()));
         }
         outcome
@@ -145,7 +161,7 @@ fn write_patiently(writes: &FileWrites, spare: Option<&Spare>) -> io::Result<()>
     apply_writes(writes)
 }
 
-fn apply_writes((file, pieces): &FileWrites) -> io::Result<()> {
+fn apply_writes(FileWrites { file, pieces, .. }: &FileWrites) -> io::Result<()> {
     pieces.iter().try_for_each(|piece| match piece.is_direct {
         true => crate::direct::write(file, piece.offset, &piece.bytes),
         false => write_all_at(file, piece.offset, &piece.bytes),

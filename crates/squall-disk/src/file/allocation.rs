@@ -73,7 +73,7 @@ impl FileDevice {
         }
         outcome.map_err(|error| match is_out_of_space(&error) {
             true => DiskError::Full,
-            false => io_error(self.files[file.index()].name.as_ref(), &error),
+            false => io_error(&self.directory.join(&*self.files[file.index()].name), &error),
         })?;
         self.unwritten_bytes[0] += bytes;
         Ok(())

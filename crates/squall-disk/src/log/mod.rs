@@ -15,6 +15,7 @@ use squall_node::{Bounds, DiskError, READ_BYTES_MAX, Record};
 
 use self::record::RecordType;
 use self::segment::LogCounters;
+pub(crate) use self::segment::parse_epoch;
 use crate::device::{Device, FileId, read_full};
 use crate::store::{PAYLOAD_BYTES_MAX, SEGMENT_BYTES_MAX, Syncable};
 

@@ -93,10 +93,17 @@ pub(super) fn file_name(log: &str, epoch: u32) -> String {
     format!("{log}.{epoch:08x}{}", super::Log::SUFFIX)
 }
 
-/// Returns the epoch of a file, if it is a segment of `log`.
-pub(super) fn parse_epoch(file_name: &str, log: &str) -> Option<u32> {
+/// Returns the epoch of a file, if it is a segment of `log`. An epoch that resembles a date would
+/// take over 400 million segments.
+pub(crate) fn parse_epoch(file_name: &str, log: &str) -> Option<u32> {
     let epoch = file_name.strip_prefix(log)?.strip_prefix('.')?.strip_suffix(super::Log::SUFFIX)?;
-    u32::from_str_radix(epoch, 16).ok().filter(|&epoch| epoch > 0)
+    let is_digit = |byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
+    let is_canonical = epoch.len() == 8 && epoch.bytes().all(is_digit);
+
+    // A date, as in `app.20270108.log`, also has eight digits.
+    let is_date = (epoch.starts_with("19") || epoch.starts_with("20"))
+        && epoch.bytes().all(|byte| byte.is_ascii_digit());
+    u32::from_str_radix(epoch, 16).ok().filter(|&epoch| epoch > 0 && is_canonical && !is_date)
 }
 
 /// Reads an entire file.
