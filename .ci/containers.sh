@@ -63,6 +63,7 @@ cat >"$dir/image/Dockerfile" <<'END'
 FROM scratch
 COPY whole /
 COPY --chown=65532:65532 data /data
+COPY --chown=65532:65532 data /state
 USER 65532:65532
 ENTRYPOINT ["/squall"]
 END

@@ -2,10 +2,12 @@
 //! store as Redis commands.
 
 use std::fs::File;
-use std::io::{self, BufWriter, ErrorKind, Read};
+use std::io::{self, BufWriter, ErrorKind, Read, Seek};
 use std::path::Path;
 
-use squall_cluster::operations::{self, ADDRESS_HINT, BackupInput, BackupOutput, Session};
+use squall_cluster::operations::{
+    self, ADDRESS_HINT, BackupInput, BackupOutput, Provenance, Session,
+};
 use squall_cluster::{make_new_files_private, read_passwords, resolve_address};
 use squall_raft_kv::backup::{self, Target};
 use squall_terminal::exit::Failure;
@@ -40,6 +42,9 @@ pub(crate) fn run_backup(args: &BackupArgs) -> Result<u8, Failure> {
 
     // The destination may have appeared while the backup was being written.
     check_destination(args)?;
+    if args.file.exists() {
+        check_same_source(&args.file, output.file())?;
+    }
     output.publish(args.replace).map_err(unwritable)?;
     BackupOutput::sync_name(&args.file).map_err(|error| {
         let text = format!("{name} was written, but may not survive a power failure: {error}");
@@ -76,25 +81,59 @@ fn check_destination(args: &BackupArgs) -> Result<(), Failure> {
     Err(Failure::cannot_create(format!("{} {problem}", quote_path(&args.file))))
 }
 
+/// Fails unless the backup at `path` comes from the same cluster as the `new` one.
+fn check_same_source(path: &Path, new: &File) -> Result<(), Failure> {
+    let new = read_provenance(new)?;
+    let conflict = match File::open(path).and_then(|older| read_provenance(&older)) {
+        Ok(older) => older.conflict_with(&new),
+        Err(error) => Some(format!("cannot be attributed to a cluster: {error}")),
+    };
+    let Some(conflict) = conflict else { return Ok(()) };
+    Err(Failure::cannot_create(format!(
+        "{} was not replaced, because it {conflict}.\nCheck that you are backing up the right \
+         cluster. If so, choose a new file name, or move that file aside.",
+        quote_path(path)
+    )))
+}
+
+fn read_provenance(mut file: &File) -> io::Result<Provenance> {
+    // A snapshot may end with a stored export, so its own format is tried first.
+    file.rewind()?;
+    Provenance::of_snapshot(&mut file).or_else(|error| match backup::read_end_marker(&mut file)? {
+        Some(end) => Ok(Provenance::of_export(end.cluster, end.keys)),
+        None => Err(error),
+    })
+}
+
 /// Writes the kind of backup that the source provides.
 fn write_backup(args: &BackupArgs, output: &BackupOutput) -> Result<Contents, Failure> {
     let (at, StoreArgs { passwords, tls, tls_ca }) =
         (args.at.as_deref().unwrap_or_default(), &args.store);
-    let (system, bytes) = match (&args.data[..], args.members_tls.load()?) {
-        (data @ [_, ..], _) => {
-            operations::save_survivors_to(SYSTEMS, RESCUE_READERS, data, args.skip_lost, output)?
-        }
-        ([], security @ Some(_)) => {
-            operations::save_to(SYSTEMS, Session::connect(at, security)?, output)?
-        }
-        _ if passwords.is_some() || *tls || tls_ca.is_some() => {
-            return export_store(args, at, output);
-        }
-        _ => match Session::open(at, None) {
-            Ok(session) => operations::save_to(SYSTEMS, session, output)?,
+    if !args.data.is_empty() {
+        let (system, bytes) = operations::save_survivors_to(
+            SYSTEMS,
+            RESCUE_READERS,
+            &args.data,
+            args.skip_lost,
+            output,
+        )?;
+        return Ok(Contents::Snapshot { system, bytes });
+    }
+
+    // Each kind of port has its own flags for TLS. Without any, the member port is tried first.
+    let credentials = args.members_tls.load_with_passwords(passwords.as_deref())?;
+    let session = match credentials.tls {
+        Some(_) => Session::connect(at, credentials)?,
+        None if *tls || tls_ca.is_some() => return export_store(args, at, output),
+        None => match Session::open(at, credentials) {
+            Ok(session) => session,
+            Err(error) if error.kind() == ErrorKind::PermissionDenied => {
+                return Err(Session::connect_failure(at, &error));
+            }
             Err(_) => return export_store(args, at, output),
         },
     };
+    let (system, bytes) = operations::save_to(SYSTEMS, session, output)?;
     Ok(Contents::Snapshot { system, bytes })
 }
 

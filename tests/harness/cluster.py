@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import os
 import re
 import shlex
 import subprocess
@@ -56,6 +57,8 @@ class Member:
         self._log_offset = 0
 
     def launch(self, command: list[str], env: dict[str, str] | None = None) -> None:
+        # The record of the member's start is deleted with its cluster.
+        env = {**(env or os.environ), "XDG_STATE_HOME": str(self.log.parent.absolute() / ".state")}
         with self.log.open("a") as log:
             print("$", shlex.join(command), file=log, flush=True)
             self._log_offset = log.tell()

@@ -197,7 +197,7 @@ def run(options, directory):
             cluster.until("client ports", lambda: all(accepts(it.client_port) for it in members))
 
         for member in members:
-            member.flags += ["--announce", f"{NAME}:443"]
+            member.flags += ["--announce", f"{NAME}:443", "--insecure"]
         start(*members)
         with run_nginx(options.nginx, cluster, directory / "nginx") as client:
             check_service(cluster, client, posted, "with all members")

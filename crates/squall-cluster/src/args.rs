@@ -15,7 +15,7 @@ Examples:
     --members n1=10.0.0.1:7101,n2=10.0.0.2:7101,n3=10.0.0.3:7101";
 
 /// The flags that do not apply to a program.
-const SYSTEM_ONLY_FLAGS: [&str; 14] = [
+const SYSTEM_ONLY_FLAGS: [&str; 15] = [
     "founders",
     "level",
     "recover",
@@ -28,6 +28,7 @@ const SYSTEM_ONLY_FLAGS: [&str; 14] = [
     "tls_cert",
     "members_ca",
     "join",
+    "new_cluster",
     "jwt_secrets",
     "allow_origin",
 ];
@@ -129,13 +130,18 @@ pub struct RunArgs {
     #[arg(long, value_name = "ADDR", requires = "me", group = "cluster")]
     #[arg(help_heading = "Single member")]
     pub(crate) join: Option<String>,
+    /// Start with an empty data directory, although this member has run before. Pass it only once:
+    /// it lets a member start without its data.
+    #[arg(long, requires = "members", conflicts_with_all = ["join", "recover"])]
+    #[arg(help_heading = "Single member")]
+    pub(crate) new_cluster: bool,
     /// Address (HOST:PORT) to listen on for clients, or a comma-separated list with one address per
     /// protocol.
     #[arg(long, value_name = "ADDR", value_delimiter = ',', help_heading = "Single member")]
     pub listen: Vec<String>,
     /// Address (HOST:PORT) that clients use to reach this member, if it differs from --listen, for
     /// example behind a reverse proxy. The HTTP server accepts this host name, and the chat and the
-    /// store advertise it.
+    /// store advertise it. A public address requires --passwords or --insecure.
     #[arg(long, value_name = "ADDR", requires = "me", help_heading = "Single member")]
     pub(crate) announce: Option<String>,
     /// A second port of the store, to which it sends cluster clients, so that KEYS, DBSIZE and
@@ -148,7 +154,8 @@ pub struct RunArgs {
     /// /healthz and /readyz.
     #[arg(long, value_name = "ADDR", requires = "me", help_heading = "Single member")]
     pub(crate) metrics: Option<String>,
-    /// Require a password from this file (one per line; lines that begin with # are comments).
+    /// Require a password from this file on every port (one per line; lines that begin with # are
+    /// comments). Any two members need one in common.
     #[arg(long, value_name = "FILE", requires = "me", help_heading = "Single member")]
     pub(crate) passwords: Option<PathBuf>,
     /// Let users into the chat with JSON Web Tokens that are signed (HS256) with a secret from this
@@ -190,7 +197,8 @@ pub struct RunArgs {
     /// PEM file with the private key for --member-cert.
     #[arg(long, value_name = "FILE", requires = "member_cert", help_heading = "Single member")]
     pub(crate) member_key: Option<PathBuf>,
-    /// Accept connections from other machines even if they are not secured.
+    /// Allow unprotected access: from other machines without passwords or TLS, and, despite
+    /// --passwords, to a loopback port whose protocol has none.
     #[arg(long, help_heading = "Single member")]
     pub insecure: bool,
     /// Run as a worker with this name, processing tasks from the queue at --listen.

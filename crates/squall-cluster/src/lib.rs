@@ -16,8 +16,8 @@
 //!   `files` does, also implements `Contents`.
 //! - A restore writes the directories of a new cluster. It never changes a running one, and no
 //!   member starts in those directories until it is complete.
-//! - `run/monitoring/` compares the members' digests. A mismatch is reported and fails the
-//!   minority's readiness check, but stops no member.
+//! - `run/monitoring/` compares the members' digests. A mismatch is reported, and stops a member
+//!   that differs from a majority.
 
 mod args;
 mod channel;

@@ -7,15 +7,27 @@ use std::time::Duration;
 use rustls::{Connection as Tls, Stream};
 
 use crate::frame;
+use crate::passwords::{Audience, Claimant, Passwords, Progress};
 use crate::tls::TlsConfig;
 
 /// The first frame, and the member's response. The blank line makes an HTTP or Redis server respond
 /// at once if it is contacted by mistake.
 pub(crate) const HANDSHAKE: &[u8] = b"squallop\r\n\r\n";
+/// The member's response instead, until the connection has shown a password.
+pub(crate) const PASSWORD_REQUIRED: &[u8] = b"squallpw";
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Timeout of each read and write. It exceeds the time for which a member retries a request.
 const IO_TIMEOUT: Duration = Duration::from_secs(60);
 const READ_BYTES: usize = 256 << 10;
+
+/// The means by which an operator's tool gets access to member ports.
+#[derive(Clone, Debug, Default)]
+pub struct Credentials {
+    /// The certificates, if the members use TLS with each other.
+    pub tls: Option<TlsConfig>,
+    /// The passwords to offer to a member that requires one.
+    pub passwords: Option<Passwords>,
+}
 
 /// A connection that carries frames of up to 16 MiB in both directions.
 #[derive(Debug)]
@@ -29,16 +41,24 @@ impl Channel {
     /// Connects to the member port at `HOST:PORT`.
     ///
     /// # Errors
-    /// Returns [`ErrorKind::InvalidData`] if something else listens there or the handshake fails.
-    pub fn connect(address: &str, security: Option<&TlsConfig>) -> io::Result<Self> {
+    /// Returns [`ErrorKind::PermissionDenied`] if the member requires a password that `credentials`
+    /// lacks, and [`ErrorKind::InvalidData`] if something else listens there or the handshake
+    /// fails.
+    pub fn connect(address: &str, credentials: &Credentials) -> io::Result<Self> {
         let mut socket = Err(io::Error::other("host not found"));
         for address in address.to_socket_addrs()? {
             socket = socket.or_else(|_| TcpStream::connect_timeout(&address, CONNECT_TIMEOUT));
         }
-        let tls = security.map(|it| it.client_session(address)).transpose()?.map(Box::new);
-        let mut channel = Self { socket: socket?, tls, input: Vec::new() };
+        let tls = credentials.tls.as_ref().map(|tls| tls.client_session(address)).transpose()?;
+        let mut channel = Self { socket: socket?, tls: tls.map(Box::new), input: Vec::new() };
         channel.set_timeout(CONNECT_TIMEOUT)?;
-        let why = match channel.send(HANDSHAKE).and_then(|()| channel.receive()) {
+
+        let mut reply = channel.exchange(HANDSHAKE);
+        if reply.as_ref().is_ok_and(|reply| reply == PASSWORD_REQUIRED) {
+            channel.show_password(credentials.passwords.as_ref())?;
+            reply = channel.exchange(HANDSHAKE);
+        }
+        let why = match reply {
             Ok(reply) if reply == HANDSHAKE => {
                 return channel.set_timeout(IO_TIMEOUT).map(|()| channel);
             }
@@ -53,6 +73,26 @@ impl Channel {
                 .to_owned(),
         };
         Err(io::Error::new(ErrorKind::InvalidData, why))
+    }
+
+    fn show_password(&mut self, passwords: Option<&Passwords>) -> io::Result<()> {
+        let denied = |why: &str| io::Error::new(ErrorKind::PermissionDenied, why);
+        let passwords = passwords
+            .ok_or_else(|| denied("the member port requires a password; pass --passwords FILE"))?;
+
+        let (mut claimant, mut frame) = Claimant::begin(passwords, &Audience::Operator);
+        loop {
+            match claimant.receive(&self.exchange(&frame)?) {
+                Progress::Send(next) => frame = next,
+                Progress::Confirmed(_) => return Ok(()),
+                Progress::Failed(why) => return Err(denied(&why)),
+            }
+        }
+    }
+
+    fn exchange(&mut self, payload: &[u8]) -> io::Result<Vec<u8>> {
+        self.send(payload)?;
+        self.receive()
     }
 
     /// Takes over a connection whose greeting has been read.
@@ -84,7 +124,7 @@ impl Channel {
     /// Fails if the connection does, or if the frame is too long.
     pub fn send(&mut self, payload: &[u8]) -> io::Result<()> {
         let mut bytes = Vec::new();
-        frame::put_frame(&mut bytes, |out| out.extend_from_slice(payload));
+        frame::put_payload(&mut bytes, payload);
         if bytes.is_empty() {
             return Err(io::Error::other("the frame is too long"));
         }

@@ -26,8 +26,10 @@
 //! since, the later checkpoint.
 
 mod admission;
+mod contents;
 mod fence;
 
+use std::io;
 use std::path::Path;
 
 use squall_collections::{SortedMap, SortedSet};
@@ -36,7 +38,10 @@ use squall_node::binary::put_u64;
 use squall_node::{Disk, DiskError, draw_key};
 
 pub(crate) use self::admission::Admission;
-pub(crate) use self::fence::{RESTORE_MARKER, check_fence, check_restore_marker, fence_directory};
+pub use self::contents::DataDirectory;
+pub(crate) use self::fence::{
+    RESTORE_MARKER, check_fence, check_restore_marker, fence_directory, mark_passwords_required,
+};
 use crate::frame::{ClusterNotice, Hello};
 use crate::member_list::{MemberList, MemberListFile};
 use crate::options::{Options, ServeError};
@@ -66,6 +71,10 @@ pub(crate) const CHECKPOINT_CELL: &str = "checkpoint";
 const INCARNATIONS_MAX: usize = 32;
 /// Maximum number of replaced directory IDs stored; the oldest are dropped.
 const REPLACED_MAX: usize = 64;
+/// The leading bits of a new group ID; see [`is_named_in_backups`].
+const GROUP_TAG: u64 = 0x5351;
+const GROUP_TAG_BITS: u32 = 16;
+const GROUP_TAG_SHIFT: u32 = u64::BITS - GROUP_TAG_BITS;
 const DOMAIN_DISK: u64 = 0x6469_736b_5f69_6400;
 const DOMAIN_GROUP: u64 = 0x6772_6f75_705f_6964;
 const DOMAIN_INCARNATION: u64 = 0x6c69_6665_5f69_6400;
@@ -92,6 +101,11 @@ pub(crate) fn lock_error(data: &Path, error: LockError) -> ServeError {
     }
 }
 
+/// Adds the path of its file to an error.
+pub(crate) fn error_at(path: &Path, error: &io::Error) -> io::Error {
+    io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
 /// The identity of a member's data directory, and its records of the other members' directories.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct DirectoryIdentity {
@@ -102,7 +116,7 @@ pub(crate) struct DirectoryIdentity {
     /// Number of members that the `member` cell names.
     named_count: usize,
     /// Whether a member list decides which directories may join.
-    has_member_list: bool,
+    pub(crate) has_member_list: bool,
     /// The ID of the backup that the cluster was restored from, or 0.
     pub(crate) backup_id: u64,
     /// The only group that this directory may join, or 0 if `--join` has not named one.
@@ -347,7 +361,8 @@ impl DirectoryIdentity {
             && !self.is_in_grace_period
             && !self.directory_ids[..self.founders].contains(&0)
         {
-            self.group = random_id(DOMAIN_GROUP);
+            self.group =
+                (GROUP_TAG << GROUP_TAG_SHIFT) | (random_id(DOMAIN_GROUP) >> GROUP_TAG_BITS);
         }
     }
 
@@ -456,6 +471,13 @@ fn decode_u64s(cell: Option<Vec<u8>>) -> Vec<u64> {
 /// Returns the number at the start of a cell, or 0 if there is none.
 pub(crate) fn read_first_u64(store: &mut dyn Disk, cell: &str) -> Result<u64, DiskError> {
     Ok(decode_u64s(store.get(cell)?).first().copied().unwrap_or(0))
+}
+
+/// Returns whether a cluster was founded by a version whose backups name their cluster. The random
+/// ID of an older cluster gives `true` with a probability of 2⁻¹⁶.
+#[must_use]
+pub const fn is_named_in_backups(cluster: u64) -> bool {
+    cluster >> GROUP_TAG_SHIFT == GROUP_TAG
 }
 
 pub(crate) fn new_disk_id() -> u64 {

@@ -1,8 +1,9 @@
 //! The wire format between members: `squall-wire` frames holding `crc32c u32 · bytes`, little
 //! endian.
 //!
-//! The first frame on a connection is a hello, and the rest are messages. Decoding never panics:
-//! any input yields a frame, a request for more bytes, or an error.
+//! A connection begins with a hello, which an exchange of [passwords](crate::passwords) may
+//! precede. The other frames are messages. Decoding never panics: any input yields a frame, a
+//! request for more bytes, or an error.
 
 use std::borrow::Cow;
 
@@ -164,6 +165,11 @@ pub(crate) fn put_frame(out: &mut Vec<u8>, fill: impl FnOnce(&mut Vec<u8>)) {
     out[start + 4..start + 8].copy_from_slice(&crc.to_le_bytes());
 }
 
+/// Appends a frame with this payload; see [`put_frame`].
+pub(crate) fn put_payload(out: &mut Vec<u8>, payload: &[u8]) {
+    put_frame(out, |out| out.extend_from_slice(payload));
+}
+
 impl Hello {
     pub(crate) fn encode(&self, out: &mut Vec<u8>) {
         put_frame(out, |out| {
@@ -241,8 +247,7 @@ impl Hello {
     }
 }
 
-/// Appends the reason for rejecting a hello. This is the only frame that the accepting side of a
-/// connection ever sends.
+/// Appends the reason for rejecting a hello or a password.
 pub(crate) fn put_refusal(out: &mut Vec<u8>, reason: &str) {
     put_frame(out, |out| {
         put_u64(out, REFUSAL_MAGIC);

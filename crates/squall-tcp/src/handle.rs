@@ -12,6 +12,7 @@ use crate::MemberHandle;
 use crate::channel::Channel;
 use crate::health::ClusterHealth;
 use crate::member_list::MemberList;
+use crate::passwords::Passwords;
 use crate::requests::Mailbox;
 use crate::tls::TlsConfig;
 
@@ -64,6 +65,8 @@ pub(crate) enum Request {
     SuppressStatusLogs,
     DropMessagesFrom(Vec<String>),
     EnableTls(TlsConfig),
+    EnablePasswords(Passwords),
+    Fence(String),
     LimitMemory(usize),
     AcceptOperators(SyncSender<Channel>),
     Overview(Sender<ClusterOverview>),
@@ -149,6 +152,19 @@ impl Handle {
     pub fn enable_tls(&self, security: TlsConfig) {
         // Ignore failure: a stopped member opens no connections.
         self.send_request(Request::EnableTls(security));
+    }
+
+    /// Protects the member port with passwords, as soon as all members have some. It must be called
+    /// before the member runs.
+    pub fn enable_passwords(&self, passwords: Passwords) {
+        // Ignore failure: a stopped member accepts no connections.
+        self.send_request(Request::EnablePasswords(passwords));
+    }
+
+    /// Stops the member at once, and keeps its directory out of service for this reason.
+    pub fn fence(&self, reason: String) {
+        // Ignore failure: the member has stopped already.
+        self.send_request(Request::Fence(reason));
     }
 
     /// Makes the node refuse writes once its data takes this many bytes.

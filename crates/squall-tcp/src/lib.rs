@@ -35,14 +35,15 @@
 //!
 //! # Operators
 //!
-//! An operator's tool connects to the same port as the members, with the same TLS requirements, and
+//! An operator's tool connects to the same port as the members, with the same [`Credentials`], and
 //! its [`Channel`] is passed to another thread. That thread can replace the [`MemberList`], which
 //! then spreads to all members. It must make sure that no two lists have the same version.
 //!
 //! # Limitations
 //!
-//! - Without [`Handle::enable_tls`], anyone who can reach a member's address can impersonate a
-//!   member. This is suitable only for a single machine or a trusted network.
+//! - Without [`Handle::enable_tls`], whoever can intercept a connection can read and alter it.
+//!   Without [`Handle::enable_passwords`] as well, anyone who can reach a member's address can
+//!   impersonate a member.
 //! - A member's address cannot change while the others run.
 //!
 //! # Invariants
@@ -64,6 +65,7 @@ mod channel;
 mod connection;
 mod frame;
 mod member_list;
+mod passwords;
 
 mod client;
 mod clocks;
@@ -84,15 +86,17 @@ mod tls;
 mod health;
 mod member;
 
-pub use channel::Channel;
+pub use channel::{Channel, Credentials};
 pub use clocks::agreed_unix_time;
+pub use directory::{DataDirectory, is_named_in_backups};
 pub use handle::{ClusterOverview, Handle, MemberStatistics, Status};
 pub use health::{ClusterHealth, DiskCondition, PeerReport};
 pub use member::Member;
 pub use member_list::{MEMBERS_MAX, MemberEntry, MemberList, MembershipState};
 pub use memory::available_memory;
 pub use options::{Options, Peer, ServeError};
-pub use protocol::{DecodeStep, NoProtocol, Protocol, RequestReadiness};
+pub use passwords::Passwords;
+pub use protocol::{CLUSTER_ID_FIELD, DecodeStep, NoProtocol, Protocol, RequestReadiness};
 pub use requests::MemberHandle;
 pub use stopped::StoppedMember;
 pub use tls::TlsConfig;

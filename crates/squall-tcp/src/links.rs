@@ -1,5 +1,7 @@
 //! Outgoing, send-only connections to the other members, with automatic reconnection.
 
+mod authentication;
+
 use std::io;
 use std::net::SocketAddr;
 
@@ -11,9 +13,11 @@ use squall_node::{
     write_error_body,
 };
 
+use self::authentication::LinkPasswords;
 use crate::clocks::ClockSample;
 use crate::connection::{Connection, ReadStatus};
 use crate::frame::{self, Hello};
+use crate::passwords::Claimant;
 use crate::tls::TlsConfig;
 
 /// Maximum bytes queued for a member. Further messages are dropped, and protocols retry them.
@@ -32,6 +36,8 @@ const RETRY_MAX: Duration = Duration::from_secs(1);
 pub(crate) const RECONNECT_DELAY_MAX: Duration = Duration::from_millis(200);
 /// Connect timeout, after which a new attempt starts.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
+/// Timeout for the exchange of passwords, after which a new attempt starts.
+const AUTHENTICATION_TIMEOUT: Duration = Duration::from_secs(5);
 /// TCP user timeout: a connection is closed if sent data goes unacknowledged for this long.
 /// Otherwise the kernel's retransmission backoff would keep growing.
 const TCP_USER_TIMEOUT_MS: u32 = 3_000;
@@ -68,6 +74,7 @@ pub(crate) struct Link {
     /// Why the last connection failed.
     reason: String,
     security: Option<TlsConfig>,
+    passwords: Option<LinkPasswords>,
 }
 
 /// A change in a member's reachability, to be logged.
@@ -87,6 +94,8 @@ enum State {
     Resolving,
     /// A connection attempt is in progress.
     Connecting(Connection, Instant),
+    /// The two members are showing each other a password.
+    Authenticating(Connection, Claimant, Instant),
     Up(Connection),
 }
 
@@ -107,6 +116,7 @@ impl Link {
             unreported_rejection: None,
             reason: String::new(),
             security: None,
+            passwords: None,
         }
     }
 
@@ -196,6 +206,7 @@ impl Link {
         match self.state {
             State::Down(at) => Some(at),
             State::Connecting(_, since) => Some(since + CONNECT_TIMEOUT),
+            State::Authenticating(_, _, since) => Some(since + AUTHENTICATION_TIMEOUT),
             State::Resolving | State::Up(_) => None,
         }
     }
@@ -241,7 +252,7 @@ impl Link {
         };
         match connect() {
             Ok(connection) => {
-                if matches!(self.state, State::Connecting(..)) {
+                if matches!(self.state, State::Connecting(..) | State::Authenticating(..)) {
                     "it is not responding".clone_into(&mut self.reason);
                 }
                 self.state = State::Connecting(connection, now);
@@ -257,6 +268,9 @@ impl Link {
         // Reset the backoff only if the connection lasted; an immediate close is a rejection.
         if matches!(self.state, State::Up(_)) && now.since(self.up_since) > RETRY_MAX {
             self.backoff = RETRY_MIN;
+        }
+        if let Some(passwords) = &mut self.passwords {
+            passwords.skips_next = false;
         }
         let was_attempt = matches!(self.state, State::Connecting(..));
         let delay = if was_attempt { self.backoff.min(RECONNECT_DELAY_MAX) } else { self.backoff };
@@ -276,14 +290,15 @@ impl Link {
             }
             // Not yet connected: another event will come.
             connection.stream.peer_addr().ok()?;
-            let State::Connecting(mut connection, _) =
+            let State::Connecting(connection, _) =
                 std::mem::replace(&mut self.state, State::Down(now))
             else {
                 return None;
             };
-            self.hello.notice.clocks = Some(ClockSample::now());
-            self.hello.encode(connection.output_mut());
-            (self.state, self.up_since) = (State::Up(connection), now);
+            self.on_connected(connection, now);
+        }
+        if let Some(hint) = self.continue_authentication(now) {
+            return Some(hint);
         }
         let State::Up(connection) = &mut self.state else { return None };
         // The peer sends nothing on this connection, except possibly a rejection before closing it.
@@ -304,6 +319,12 @@ impl Link {
         }
         self.back_off(now);
         Some(PeerHint::Disconnected)
+    }
+
+    fn send_hello(&mut self, mut connection: Connection, now: Instant) {
+        self.hello.notice.clocks = Some(ClockSample::now());
+        self.hello.encode(connection.output_mut());
+        (self.state, self.up_since) = (State::Up(connection), now);
     }
 
     fn record_rejection(&mut self, reason: String) {

@@ -7,12 +7,12 @@ use std::path::Path;
 use serde::{Deserialize, Serialize};
 use squall_node::{ActorId, Cluster, MachineClocks};
 
-use crate::directory::{lock_directory, new_disk_id};
+use crate::directory::{DataDirectory, error_at, lock_directory, new_disk_id};
 use crate::options::{Peer, ServeError};
 
 /// Maximum number of members that a cluster can ever have had. Further ones are refused.
 pub const MEMBERS_MAX: usize = 100;
-const FILE: &str = "MEMBERS";
+pub(crate) const FILE: &str = "MEMBERS";
 
 /// All members that a cluster has ever had. A member's position is its ID.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -69,7 +69,7 @@ impl MemberListFile {
             {
                 return Ok(Self::default());
             }
-            bytes => bytes?,
+            bytes => bytes.map_err(|error| error_at(&data.join(FILE), &error))?,
         };
         let stored = serde_json::from_slice::<Self>(&bytes).ok();
         let stored = stored.filter(|it| it.list.as_ref().is_none_or(MemberList::is_valid));
@@ -89,11 +89,16 @@ impl MemberListFile {
     /// Replaces the file atomically and durably.
     pub(crate) fn write(&self, data: &Path) -> io::Result<()> {
         let staged = data.join(format!(".{FILE}"));
-        let mut file = File::create(&staged)?;
-        file.write_all(&serde_json::to_vec_pretty(self)?)?;
-        file.sync_all()?;
-        fs::rename(staged, data.join(FILE))?;
-        File::open(data)?.sync_all()
+        let stage = || {
+            let mut file = File::create(&staged)?;
+            file.write_all(&serde_json::to_vec_pretty(self)?)?;
+            file.sync_all()
+        };
+        stage().map_err(|error| error_at(&staged, &error))?;
+
+        let path = data.join(FILE);
+        let renamed = fs::rename(&staged, &path).and_then(|()| File::open(data)?.sync_all());
+        renamed.map_err(|error| error_at(&path, &error))
     }
 }
 
@@ -142,8 +147,7 @@ impl MemberList {
         let _lock = lock_directory(data)?;
         let mut stored = MemberListFile::read(data)?;
         if stored.disk == 0 {
-            let mut names = fs::read_dir(data)?.flatten().map(|entry| entry.file_name());
-            if names.any(|name| name.to_string_lossy().ends_with(".cell")) {
+            if !DataDirectory(data).store_files().is_empty() {
                 let text = format!(
                     "{}: --join requires an empty directory; move this one aside",
                     data.display()

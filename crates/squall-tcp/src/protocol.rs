@@ -4,6 +4,9 @@ use std::marker::PhantomData;
 
 use squall_node::{Outgoing, Refusal, View, Wire};
 
+/// The field with the cluster's ID, in the view that [`Protocol::show`] receives.
+pub const CLUSTER_ID_FIELD: &str = "squall_cluster_id";
+
 /// An adapter for a client protocol. All of its state is per connection.
 pub trait Protocol {
     /// The node's message type.

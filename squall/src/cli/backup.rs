@@ -32,7 +32,8 @@ pub(crate) struct BackupArgs {
     /// slot groups with no surviving replica. A damaged log is read up to its first damaged record.
     #[arg(long, requires = "data", conflicts_with = "at")]
     pub(crate) skip_lost: bool,
-    /// Replace an older backup in FILE, once the new one has been synced and read back.
+    /// Replace an older backup of the same cluster in FILE, once the new one has been synced and
+    /// read back.
     #[arg(long)]
     pub(crate) replace: bool,
     /// Check that the existing backup in FILE is complete and undamaged, and write nothing.
@@ -75,8 +76,8 @@ pub(crate) struct RestoreArgs {
 #[derive(Debug, Args)]
 #[command(next_help_heading = "Redis commands")]
 pub(crate) struct StoreArgs {
-    /// Authenticate with the first password in this file.
-    #[arg(long, value_name = "FILE")]
+    /// Authenticate with a password from this file. A Redis port gets the first one.
+    #[arg(long, value_name = "FILE", help_heading = None)]
     pub(crate) passwords: Option<PathBuf>,
     /// Require TLS [default: use it if the member requires it].
     #[arg(long)]

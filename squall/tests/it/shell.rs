@@ -40,6 +40,7 @@ impl Shell {
         // Ensures that leftover temporary files are removed with the directory.
         command.env("TMPDIR", self.0.path());
         command.env("XDG_CACHE_HOME", concat!(env!("CARGO_TARGET_TMPDIR"), "/cache"));
+        command.env("XDG_STATE_HOME", self.path("state"));
         command.env("PATH", &*PATH);
         // Otherwise, every Python node would compile its library again.
         command.env_remove("PYTHONDONTWRITEBYTECODE");

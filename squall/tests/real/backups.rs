@@ -110,6 +110,30 @@ fn a_backup_replaces_only_a_backup_and_only_if_it_succeeds() {
 }
 
 #[test]
+fn a_backup_does_not_replace_that_of_another_cluster() {
+    let cluster = backed_up_member();
+    let (shell, other) = (&cluster.shell, Cluster::new_started(1));
+    other.call(0, &[b"SET", b"key", b"other"]);
+
+    for file in ["snapshot", "export"] {
+        let before = fs::read(shell.path(file)).unwrap();
+        for at in [other.members[0].peers, other.members[0].clients] {
+            let refused = shell.run(&format!("backup {file} --replace --at {at}"));
+            assert_fails(&refused, 73, "is a backup of another cluster");
+        }
+        assert_eq!(fs::read(shell.path(file)).unwrap(), before);
+    }
+    assert_eq!(hidden_files(&shell.path("")), [""; 0]);
+}
+
+#[test]
+fn a_backup_of_stopped_members_replaces_one_of_their_cluster() {
+    let mut cluster = backed_up_member();
+    cluster.kill(0);
+    cluster.shell.run("backup snapshot --replace --data raft-kv/n0").assert_code(0);
+}
+
+#[test]
 fn verification_detects_a_change_to_any_byte() {
     let cluster = backed_up_member();
     let shell = &cluster.shell;
@@ -214,10 +238,8 @@ fn data_is_still_used_after_the_program_beside_it_is_moved() {
 
     // Earlier versions went on to create a second cluster.
     cluster.kill(0);
-    cluster.start(0, "--data raft-kv");
+    cluster.start(0, "--data raft-kv --new-cluster");
     cluster.wait_until_all_serve();
     cluster.kill(0);
-    cluster.start_logged(0, cluster.shell.command(&cluster.command_line(0, "")));
-    cluster.wait_until_all_serve();
-    assert!(cluster.read_log(0).contains("pass --data raft-kv-data"), "{}", cluster.read_log(0));
+    assert_fails(&cluster.start_expecting_failure(0, ""), 78, "pass --data raft-kv-data");
 }

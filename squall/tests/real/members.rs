@@ -158,7 +158,7 @@ fn clients_detect_lost_data() {
     wait_until("writes", || load.writes() > 100);
     (0..3).for_each(|at| cluster.kill(at));
     (0..3).for_each(|at| fs::remove_dir_all(cluster.data_dir(at)).unwrap());
-    (0..3).for_each(|at| cluster.start(at, ""));
+    (0..3).for_each(|at| cluster.start(at, "--new-cluster"));
     assert_eq!(check_history(&load.stop()).verdict, Verdict::Broken);
 }
 

@@ -5,9 +5,11 @@ use std::path::Path;
 
 use serde_json::Value;
 use squall_harness::{free_port, wait_until};
+use squall_raft_kv::client::RedisReply;
 
 use crate::members::Cluster;
 use crate::process::for_each_parallel;
+use crate::robustness::assert_refused;
 use crate::shell::{SQUALL, Shell};
 use crate::starters::run_shell_command;
 
@@ -99,4 +101,43 @@ fn a_recovery_stops_waiting_for_a_member_that_is_removed() {
     cluster.shell.run(&format!("member remove n3 --at {at}")).assert_code(0);
     assert_eq!(cluster.call(4, &[b"GET", b"key"]), cluster.call(0, &[b"GET", b"key"]));
     wait_until("n4 has recovered", || !list().contains("recovering"));
+}
+
+/// Replaces a value in a snapshot backup with one of the same length, and corrects the checksum.
+fn replace_in_backup(backup: &mut [u8], from: &[u8], to: &[u8]) {
+    let mut rest = &mut backup[b"squall backup 1\n".len()..];
+    while let Some((head, tail)) = rest.split_first_chunk_mut::<9>() {
+        let length = u32::from_le_bytes(head[1..5].try_into().unwrap());
+        let (payload, next) = tail.split_at_mut(length as usize);
+        if let Some(at) = payload.windows(from.len()).position(|bytes| bytes == from) {
+            payload[at..at + to.len()].copy_from_slice(to);
+            let checksum = crc32c::crc32c_append(crc32c::crc32c(&head[..1]), payload);
+            head[5..].copy_from_slice(&checksum.to_le_bytes());
+        }
+        rest = next;
+    }
+}
+
+#[test]
+#[ignore = "slow: several seconds"]
+fn a_diverged_member_stops_serving() {
+    let mut cluster = Cluster::new_started(3);
+    cluster.call(0, &[b"SET", b"key", b"the right value"]);
+    cluster.shell.run(&format!("backup right --at {}", cluster.members[0].peers)).assert_code(0);
+    (0..3).for_each(|at| cluster.kill(at));
+
+    let mut backup = fs::read(cluster.shell.path("right")).unwrap();
+    replace_in_backup(&mut backup, b"the right value", b"the wrong value");
+    fs::write(cluster.shell.path("wrong"), backup).unwrap();
+    for (at, file) in ["right", "right", "wrong"].into_iter().enumerate() {
+        let restore = format!("restore {file} --data new --members n0,n1,n2 --me n{at}");
+        cluster.shell.run(&restore).assert_code(0);
+        cluster.start(at, "--data new");
+    }
+
+    let mut diverged = cluster.members[2].child.take().unwrap();
+    wait_until("it exits", || diverged.try_wait().unwrap().is_some());
+    assert_refused(&cluster.start_expecting_failure(2, "--data new"), 78, "differs from that of");
+    let value = RedisReply::Value(Some(b"the right value".to_vec()));
+    assert_eq!(cluster.call(0, &[b"GET", b"key"]), value);
 }

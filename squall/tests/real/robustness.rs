@@ -232,21 +232,25 @@ fn idle_connections_do_not_lock_out_a_member() {
     assert!(silent.iter().all(Result::is_ok));
 }
 
+/// Runs a member that is expected to exit, and kills it if it does not.
+pub(crate) fn run_until_exit(line: &str, mut command: Command) -> CommandOutput {
+    let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let begin = Instant::now();
+    while child.try_wait().unwrap().is_none() && begin.elapsed() < TIMEOUT {
+        thread::sleep(Duration::from_millis(2));
+    }
+    child.kill().ok();
+    CommandOutput::from_output(line, child.wait_with_output().unwrap())
+}
+
 impl Cluster {
     /// Runs a member that is expected to fail at startup.
-    fn start_expecting_failure(&self, at: usize, flags: &str) -> CommandOutput {
+    pub(crate) fn start_expecting_failure(&self, at: usize, flags: &str) -> CommandOutput {
         self.run_expecting_failure(&self.command_line(at, flags))
     }
 
-    fn run_expecting_failure(&self, line: &str) -> CommandOutput {
-        let mut command = self.shell.command(line);
-        let mut child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-        let begin = Instant::now();
-        while child.try_wait().unwrap().is_none() && begin.elapsed() < TIMEOUT {
-            thread::sleep(Duration::from_millis(2));
-        }
-        child.kill().ok();
-        CommandOutput::from_output(line, child.wait_with_output().unwrap())
+    pub(crate) fn run_expecting_failure(&self, line: &str) -> CommandOutput {
+        run_until_exit(line, self.shell.command(line))
     }
 
     /// Returns the path and contents of each of a member's files, except the lock file.
@@ -270,7 +274,7 @@ impl Cluster {
 
 /// Asserts that the command exited with `code` and a one-line error that contains `says`.
 #[track_caller]
-fn assert_refused(ended: &CommandOutput, code: i32, says: &str) {
+pub(crate) fn assert_refused(ended: &CommandOutput, code: i32, says: &str) {
     ended.assert_code(code);
     assert!(ended.stderr.contains(says), "{says:?} is not in {ended:#?}");
     assert_eq!(ended.stderr.lines().count(), 1, "{ended:#?}");
@@ -384,8 +388,8 @@ fn member_recovers_after_losing_its_files() {
     (0..2).for_each(|at| cluster.kill(at));
     fs::remove_dir_all(cluster.data_dir(1)).unwrap();
     cluster.start(2, "");
-    let refused = cluster.start_expecting_failure(1, "");
-    assert_refused(&refused, 78, "n1 has lost its data");
+    let refused = cluster.start_expecting_failure(1, "--new-cluster");
+    assert_refused(&refused, 78, "n1 has lost its data: n2 has a different directory");
     // The first attempt fails early, but later starts remember that recovery is needed.
     let taken = TcpListener::bind(cluster.members[1].clients).unwrap();
     assert_refused(&cluster.start_expecting_failure(1, "--recover n1"), 69, "cannot listen on");
@@ -438,7 +442,7 @@ fn member_with_files_from_another_group_stays_isolated() {
     (0..3).for_each(|at| drop(cluster.call(at, &[b"SET", b"k", b"first"])));
     (0..3).for_each(|at| cluster.kill(at));
     fs::rename(&current, &first).unwrap();
-    (0..3).for_each(|at| cluster.start(at, ""));
+    (0..3).for_each(|at| cluster.start(at, "--new-cluster"));
     (0..3).for_each(|at| drop(cluster.call(at, &[b"SET", b"k", b"second"])));
     (0..3).for_each(|at| cluster.kill(at));
     fs::rename(first.join("n0"), &own).unwrap();
@@ -491,8 +495,8 @@ fn new_group_does_not_start_next_to_an_old_member() {
     (0..3).for_each(|at| drop(cluster.call(at, &[b"SET", b"k", b"precious"])));
     (0..3).for_each(|at| cluster.kill(at));
     (0..2).for_each(|at| fs::remove_dir_all(cluster.data_dir(at)).unwrap());
-    cluster.start(0, "");
-    let mut command = cluster.shell.command(&cluster.command_line(1, ""));
+    cluster.start(0, "--new-cluster");
+    let mut command = cluster.shell.command(&cluster.command_line(1, "--new-cluster"));
     let mut child = squall_harness::ChildGuard::spawn(command.stderr(Stdio::piped()));
     let mut said = String::new();
     BufReader::new(child.stderr.take().unwrap()).read_line(&mut said).unwrap();

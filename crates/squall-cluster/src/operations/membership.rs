@@ -1,11 +1,12 @@
 //! `squall member`, and the first start of a new member.
 
-use std::path::Path;
+use std::io::ErrorKind;
+use std::path::{Path, PathBuf};
 
 use clap::{Args, Subcommand};
 use serde_json::json;
 use squall_node::FEATURE_LEVEL;
-use squall_tcp::{MemberEntry, MemberList, MembershipState, Peer, ServeError, TlsConfig};
+use squall_tcp::{Credentials, MemberEntry, MemberList, MembershipState, Peer, ServeError};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stdout;
 
@@ -30,6 +31,9 @@ pub struct MemberArgs {
     /// Address (HOST:PORT) of any running member, as in --members.
     #[arg(long, value_name = "ADDR", global = true)]
     at: Option<String>,
+    /// Authenticate with a password from this file, if the members have --passwords.
+    #[arg(long, value_name = "FILE", global = true)]
+    passwords: Option<PathBuf>,
     #[command(flatten)]
     tls: TlsArgs,
 }
@@ -72,7 +76,8 @@ impl Session {
 pub fn member(args: &MemberArgs) -> Result<u8, Failure> {
     let missing = || Failure::usage("pass the address of a running member: --at HOST:PORT");
     let at = args.at.as_deref().ok_or_else(missing)?;
-    let mut session = Session::connect(at, args.tls.load()?)?;
+    let mut session =
+        Session::connect(at, args.tls.load_with_passwords(args.passwords.as_deref())?)?;
     let text = match &args.action {
         Action::List { json } => {
             // The leader knows best, but a cluster without one must be listed too.
@@ -143,12 +148,16 @@ fn format_member_list(report: &ClusterReport, is_json: bool) -> String {
 pub(crate) fn join_cluster(
     system: &Descriptor,
     (name, data): (&str, &Path),
-    (address, security): (&str, Option<&TlsConfig>),
+    (address, credentials): (&str, &Credentials),
     recovers: bool,
 ) -> Result<MemberList, Failure> {
-    let session = Session::open(address, security.cloned());
-    let mut session =
-        session.map_err(|error| Failure::input_output(format!("--join {address}: {error}")))?;
+    let mut session = Session::open(address, credentials.clone()).map_err(|error| {
+        let text = format!("--join {address}: {error}");
+        match error.kind() {
+            ErrorKind::PermissionDenied => Failure::configuration(text),
+            _ => Failure::input_output(text),
+        }
+    })?;
     let (ours, theirs) = (system.name, &session.report.system);
     if ours != theirs {
         return Err(Failure::configuration(format!("--join {address} runs {theirs}, not {ours}")));

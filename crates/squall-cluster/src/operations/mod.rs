@@ -13,8 +13,8 @@ mod membership;
 mod session;
 
 pub use self::backup::{
-    BackupInput, BackupOutput, SnapshotSummary, is_snapshot, restore, restore_from, save,
-    save_stopped, save_survivors, save_survivors_to, save_to, verify,
+    BackupInput, BackupOutput, Provenance, SnapshotSummary, is_snapshot, restore, restore_from,
+    save, save_stopped, save_survivors, save_survivors_to, save_to, verify,
 };
 pub(crate) use self::backup::{check_restore_is_complete, is_marked};
 pub(crate) use self::membership::join_cluster;

@@ -1,16 +1,17 @@
 //! An operator's connections to a cluster, which follow its leaders.
 
-use std::io;
-use std::path::PathBuf;
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::Duration;
 
 use clap::Args;
-use squall_tcp::{Channel, TlsConfig};
+use squall_tcp::{Channel, Credentials, TlsConfig};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{StatusLine, is_interactive, print_stderr};
 
 use super::protocol::{ClusterReport, Error, Request, call};
+use crate::run::access::{member_port_passwords, read_passwords};
 
 /// Advice for a user who has given some other address.
 pub const ADDRESS_HINT: &str = "--at takes a member's address from --members. By default, that \
@@ -49,6 +50,18 @@ impl TlsArgs {
         let security = TlsConfig::read(cert, key, ca);
         security.map(Some).map_err(|error| Failure::configuration(error.to_string()))
     }
+
+    /// Like [`TlsArgs::load`], but also reads the file of `--passwords`, if there is one.
+    ///
+    /// # Errors
+    /// Fails if a file is unreadable or invalid.
+    pub fn load_with_passwords(&self, passwords: Option<&Path>) -> Result<Credentials, Failure> {
+        let lines = passwords.map(read_passwords).transpose()?;
+        Ok(Credentials {
+            tls: self.load()?,
+            passwords: lines.as_deref().map(member_port_passwords),
+        })
+    }
 }
 
 /// A cluster, reached through one of its members.
@@ -56,15 +69,12 @@ impl TlsArgs {
 pub struct Session {
     /// The known addresses, starting with the member that sent `report`.
     addresses: Vec<String>,
-    security: Option<TlsConfig>,
+    credentials: Credentials,
     pub(super) report: ClusterReport,
 }
 
-fn fetch_report(
-    address: &str,
-    security: Option<&TlsConfig>,
-) -> io::Result<(Channel, ClusterReport)> {
-    let mut channel = Channel::connect(address, security)?;
+fn fetch_report(address: &str, credentials: &Credentials) -> io::Result<(Channel, ClusterReport)> {
+    let mut channel = Channel::connect(address, credentials)?;
     let report = call(&mut channel, &Request::Report, &mut |_| Ok(()));
     Ok((channel, report.map_err(|error| io::Error::other(error.to_string()))?))
 }
@@ -74,18 +84,26 @@ impl Session {
     ///
     /// # Errors
     /// Fails as [`Channel::connect`] does.
-    pub fn open(address: &str, security: Option<TlsConfig>) -> io::Result<Self> {
-        let (_, report) = fetch_report(address, security.as_ref())?;
-        Ok(Self { addresses: vec![address.to_owned()], security, report })
+    pub fn open(address: &str, credentials: Credentials) -> io::Result<Self> {
+        let (_, report) = fetch_report(address, &credentials)?;
+        Ok(Self { addresses: vec![address.to_owned()], credentials, report })
     }
 
     /// Like [`Session::open`], with advice on failure.
     ///
     /// # Errors
     /// Fails if the member cannot be reached.
-    pub fn connect(address: &str, security: Option<TlsConfig>) -> Result<Self, Failure> {
-        Self::open(address, security)
-            .map_err(|error| Failure::input_output(format!("{address}: {error}\n{ADDRESS_HINT}")))
+    pub fn connect(address: &str, credentials: Credentials) -> Result<Self, Failure> {
+        Self::open(address, credentials).map_err(|error| Self::connect_failure(address, &error))
+    }
+
+    /// Describes an error of [`Session::open`].
+    #[must_use]
+    pub fn connect_failure(address: &str, error: &io::Error) -> Failure {
+        match error.kind() {
+            ErrorKind::PermissionDenied => Failure::configuration(format!("{address}: {error}")),
+            _ => Failure::input_output(format!("{address}: {error}\n{ADDRESS_HINT}")),
+        }
     }
 
     /// Connects to the first known member, and updates the report.
@@ -96,9 +114,11 @@ impl Session {
             }
         }
         let address = &self.addresses[0];
-        let found = fetch_report(address, self.security.as_ref());
         let (channel, report) =
-            found.map_err(|why| Error::Unavailable(format!("{address}: {why}")))?;
+            fetch_report(address, &self.credentials).map_err(|error| match error.kind() {
+                ErrorKind::PermissionDenied => Error::Refused(format!("{address}: {error}")),
+                _ => Error::Unavailable(format!("{address}: {error}")),
+            })?;
         self.report = report;
         Ok(channel)
     }

@@ -1,13 +1,13 @@
 //! Access control: a member's passwords, certificates and file modes.
 
 use std::fs;
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
 use rustix::fs::Mode;
 use sha2::{Digest, Sha256};
-use squall_tcp::TlsConfig;
+use squall_tcp::{Credentials, DataDirectory, Passwords, TlsConfig};
 use squall_web::{AccessControl, OriginFilter, Tls};
 
 use super::Endpoint;
@@ -45,19 +45,58 @@ pub(super) fn load_access_config(
             password_line_number(index)
         )));
     }
-    let passwords = lines.iter().filter(|line| !is_restriction(line));
-    let known: Vec<_> = passwords.map(|line| Sha256::digest(line.as_bytes())).collect();
+
+    // A key for some buckets opens none of the routes that concern the whole cluster.
+    let passwords = passwords_without(lines, is_bucket_rule);
+    let known: Vec<_> = passwords.iter().map(|line| Sha256::digest(line.as_bytes())).collect();
     // Compare hashes, so that timing reveals nothing about a password except its length.
     let knows = move |password: &[u8]| known.contains(&Sha256::digest(password));
     Ok(AccessControl { knows: Some(Arc::new(knows)), tls, pages })
 }
 
-/// Returns whether a line restricts an access key of file storage. Such a line holds no secret, so
-/// it is never a password, even in another system that shares the file.
-fn is_restriction(line: &str) -> bool {
-    let is_rule = |word: &&str| *word == "read-only" || word.starts_with("buckets=");
-    let words: Vec<_> = line.split_whitespace().collect();
-    matches!(&words[..], ["restrict", _, rules @ ..] if rules.iter().any(is_rule))
+/// Returns the passwords that open the member port, which excludes all restricted keys.
+pub(crate) fn member_port_passwords(lines: &[String]) -> Passwords {
+    Passwords::new(&passwords_without(lines, is_rule))
+}
+
+/// Returns the passwords among `lines`, without the access keys that have an `is_excluded` rule. A
+/// restriction holds no secret, so it is never a password, even in a system that shares the file.
+fn passwords_without(lines: &[String], is_excluded: fn(&str) -> bool) -> Vec<&str> {
+    let excluded: Vec<_> =
+        lines.iter().filter_map(|line| restricted_key(line, is_excluded)).collect();
+    let is_password = |line: &&str| {
+        let key = line.split_once(':').map(|(key, _)| key.trim());
+        restricted_key(line, is_rule).is_none() && key.is_none_or(|key| !excluded.contains(&key))
+    };
+    lines.iter().map(String::as_str).filter(is_password).collect()
+}
+
+/// Returns the access key of file storage that a line restricts, if one of its rules `is_wanted`.
+fn restricted_key(line: &str, is_wanted: fn(&str) -> bool) -> Option<&str> {
+    let mut words = line.split_whitespace();
+    let (first, key) = (words.next()?, words.next()?);
+    (first == "restrict" && words.any(is_wanted)).then_some(key)
+}
+
+fn is_rule(word: &str) -> bool {
+    word == "read-only" || is_bucket_rule(word)
+}
+
+fn is_bucket_rule(word: &str) -> bool {
+    word.starts_with("buckets=")
+}
+
+/// Fails if the member's port requires a password that the member does not have.
+pub(super) fn check_passwords_are_given(args: &RunArgs, data: &Path) -> Result<(), Failure> {
+    match DataDirectory(data).password_marker() {
+        Some(marker) if args.passwords.is_none() => Err(Failure::configuration(format!(
+            "the data in {} is protected by passwords; pass --passwords. To run the cluster \
+             without them, stop all members, and delete {} and its counterpart on each of them",
+            data.display(),
+            marker.display()
+        ))),
+        _ => Ok(()),
+    }
 }
 
 /// Returns a predicate that accepts the origins of a member announced as `HOST:PORT`.
@@ -153,8 +192,14 @@ pub fn make_new_files_private() {
     rustix::process::umask(Mode::RWXG | Mode::RWXO);
 }
 
+/// Returns the means by which members authenticate each other. `lines` are the passwords.
+pub(super) fn load_credentials(args: &RunArgs, lines: &[String]) -> Result<Credentials, Failure> {
+    let passwords = args.passwords.is_some().then(|| member_port_passwords(lines));
+    Ok(Credentials { tls: load_peer_security(args)?, passwords })
+}
+
 /// Loads the certificates with which members authenticate each other, if configured.
-pub(super) fn load_peer_security(args: &RunArgs) -> Result<Option<TlsConfig>, Failure> {
+fn load_peer_security(args: &RunArgs) -> Result<Option<TlsConfig>, Failure> {
     let Some(authorities) = &args.members_ca else { return Ok(None) };
     let own = args.member_cert.as_ref().zip(args.member_key.as_ref());
     let Some((certificate, key)) = own.or(args.tls_cert.as_ref().zip(args.tls_key.as_ref())) else {
@@ -171,24 +216,33 @@ pub(super) fn check_exposed_addresses(
     endpoints: &[(&Endpoint, SocketAddr)],
     own: SocketAddr,
 ) -> Result<(), Failure> {
+    // A loopback address is still open to every user and program on the machine.
     let mut unguarded = endpoints.iter().filter(|(endpoint, address)| {
-        entry.knows.is_some() && !endpoint.has_passwords && !address.ip().is_loopback()
+        let is_accepted = address.ip().is_loopback() && args.insecure;
+        entry.knows.is_some() && !endpoint.has_passwords && !is_accepted
     });
     if let Some((Endpoint { protocol, .. }, address)) = unguarded.next() {
         return Err(Failure::configuration(format!(
-            "{address} would be open to anyone, because {protocol} does not support passwords. \
-             Remove this address from --listen, or use a loopback address"
+            "{address} would serve data without a password, because {protocol} does not support \
+             passwords. Remove this address from --listen, or use a loopback address and pass \
+             --insecure"
         )));
-    }
-    if entry.knows.is_some() && args.members_ca.is_none() {
-        print_stderr(&format!(
-            "squall: warning: --passwords does not protect the member port {own}, where anyone can \
-             take a backup or add a member; pass --members-ca"
-        ));
     }
     if args.insecure {
         return Ok(());
     }
+
+    // A proxy makes even a loopback address reachable.
+    if let Some(address) = args.announce.as_deref().filter(|address| is_public(address))
+        && entry.knows.is_none()
+    {
+        return Err(Failure::configuration(format!(
+            "--announce {address}: anyone who can reach that address could read and change all \
+             data; pass --passwords. If a proxy authenticates the clients, or the network is \
+             trusted, you can pass --insecure instead"
+        )));
+    }
+
     let has_both = entry.knows.is_some() && entry.tls.is_some();
     let why = |endpoint: &Endpoint| match endpoint.has_passwords {
         true if has_both => None,
@@ -196,8 +250,8 @@ pub(super) fn check_exposed_addresses(
         false => Some(format!("{} does not support passwords", endpoint.protocol)),
     };
     let endpoints = endpoints.iter().map(|(endpoint, address)| (*address, why(endpoint)));
-    let unsigned = "members do not authenticate each other; pass --members-ca";
-    let own = (own, args.members_ca.is_none().then(|| unsigned.to_owned()));
+    let unencrypted = "the connections between members are not encrypted; pass --members-ca";
+    let own = (own, args.members_ca.is_none().then(|| unencrypted.to_owned()));
     let open = endpoints.chain([own]).filter(|(address, _)| !address.ip().is_loopback());
     match open.filter_map(|(address, why)| Some((address, why?))).next() {
         None => Ok(()),
@@ -206,4 +260,18 @@ pub(super) fn check_exposed_addresses(
              pass --insecure instead"
         ))),
     }
+}
+
+/// Returns whether `HOST:PORT` may lead other machines to this one. Nothing is resolved, since a
+/// name can have another address elsewhere.
+fn is_public(address: &str) -> bool {
+    /// The top-level domains that RFC 6761 keeps out of the DNS.
+    const UNROUTABLE_DOMAINS: [&str; 3] = ["localhost", "example", "invalid"];
+
+    let host = address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']']);
+    if let Ok(ip) = host.parse::<IpAddr>() {
+        return !ip.to_canonical().is_loopback();
+    }
+    let domain = host.trim_end_matches('.').rsplit('.').next().unwrap_or_default();
+    !UNROUTABLE_DOMAINS.iter().any(|reserved| reserved.eq_ignore_ascii_case(domain))
 }

@@ -35,7 +35,8 @@ pub(super) fn render_compose_file(system: &System, args: &RunArgs) -> String {
     if system.needs_passwords {
         text.insert_str(
             0,
-            "# Write your credentials to ./passwords, which the containers must be able to read.\n",
+            "# Write your credentials to ./passwords, which the containers must be able to read.\n\
+             # The members authenticate each other with a key that has no restrictions.\n",
         );
         choices.push_str(" \"--passwords\", \"/passwords\",");
         mounts = ", \"./passwords:/passwords:ro\"";
@@ -62,8 +63,9 @@ pub(super) fn render_compose_file(system: &System, args: &RunArgs) -> String {
              unless-stopped\n    read_only: true\n    stop_grace_period: 20s\n    \
              command:\n      [\"run\", \"{name}\", \"--me\", \"n{n}\", \"--members\", \
              \"{members}\",\n       \"--listen\", \"{listen}\",{announced}{choices} \
-             \"--data\", \"/data\", \"--insecure\"]\n    ports: [{ports}]\n    volumes: \
-             [\"n{n}:/data\"{mounts}]\n    healthcheck:\n      \
+             \"--data\", \"/data\", \"--insecure\"]\n    ports: [{ports}]\n    \
+             environment: [\"XDG_STATE_HOME=/state\"]\n    volumes: \
+             [\"n{n}:/data\", \"n{n}-state:/state\"{mounts}]\n    healthcheck:\n      \
              test: [\"CMD\", \"/squall\", \"run\", \
              \"{name}\", \"--probe\", \"--listen\", \"{own}\"]\n      interval: 5s\n"
         ));
@@ -80,7 +82,7 @@ pub(super) fn render_compose_file(system: &System, args: &RunArgs) -> String {
         ));
     }
     text.push_str("\nvolumes:\n");
-    (1..=count).for_each(|n| text.push_str(&format!("  n{n}:\n")));
+    (1..=count).for_each(|n| text.push_str(&format!("  n{n}:\n  n{n}-state:\n")));
     text.truncate(text.trim_end().len());
     text
 }

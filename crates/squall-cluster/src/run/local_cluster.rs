@@ -36,6 +36,8 @@ pub(super) fn run(system: &'static System, args: &RunArgs) -> Result<u8, Failure
             format!("--trace {}: the directory is not empty; choose a new one", dir.display());
         return Err(Failure::cannot_create(text));
     }
+    let data = system.data_dir(args);
+    let is_new = !super::has_members(&data);
     let ports = allocate_ports(system, args)?;
     let profile = Profile { name: system.name, clients: &system.clients, panel: system.panel };
     let (members, watch) = Members::start(profile, build_launches(system, args, &ports)?)?;
@@ -53,6 +55,10 @@ pub(super) fn run(system: &'static System, args: &RunArgs) -> Result<u8, Failure
         false => Vec::new(),
     };
     text.push_str(&format!("{leader}\n\n{}", format_members(system, args, &ports)));
+    if is_new {
+        let data = shell_quote(&data.display().to_string()).into_owned();
+        text.push_str(&format!("\nThis is a new, empty cluster: {data} had no data.\n"));
+    }
     text.push_str(&workers::format_workers(&workers));
     text.extend(format_first_request(system, &ports[0]).map(|lines| format!("\n{lines}")));
     text.push_str(&format!(

@@ -5,13 +5,16 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use squall_node::DiskError;
-use squall_tcp::{Handle, MemberList, Options, Peer, ServeError, TlsConfig};
+use squall_tcp::{
+    Credentials, DataDirectory, Handle, MemberList, Options, Passwords, Peer, ServeError,
+};
 
 use super::access::{
-    RequiredClaims, check_exposed_addresses, load_access_config, load_peer_security,
-    read_jwt_secrets, read_member_passwords,
+    RequiredClaims, check_exposed_addresses, check_passwords_are_given, load_access_config,
+    load_credentials, read_jwt_secrets, read_member_passwords,
 };
 use super::addresses::{check_name, listen, parse_peers, resolve_address};
+use super::last_start::LastStart;
 use super::monitoring::{MemberResources, Monitor, inspector};
 use super::{Endpoint, StartConfig, System, channel, check_is_member};
 use crate::args::RunArgs;
@@ -21,22 +24,23 @@ use squall_terminal::out::print_stderr;
 
 /// Configures the member named `me` and runs it until it stops.
 pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failure> {
-    let (data, security) = (system.data_dir(args).join(me), load_peer_security(args)?);
-    let (members, founders) = resolve_members(system, args, (me, &data), security.as_ref())?;
+    let data = system.data_dir(args).join(me);
+    check_passwords_are_given(args, &data)?;
+    let passwords = args.passwords.as_deref().map_or(Ok(Vec::new()), read_member_passwords)?;
+    let entry = load_access_config(args, &passwords)?;
+    let credentials = load_credentials(args, &passwords)?;
+
+    let (members, founders) = resolve_members(system, args, (me, &data), &credentials)?;
+    check_member_passwords(&credentials, &members)?;
     let names: Vec<_> = members.iter().map(|peer| peer.name.clone()).collect();
     let place = names.iter().position(|name| name == me).ok_or_else(|| {
         Failure::usage(format!("--me {me} is not listed in --members: {}", names.join(", ")))
     })?;
     args.recover.as_ref().map_or(Ok(()), |name| check_is_member(name, &names))?;
     let own = resolve_address(&members[place].address)?;
-    let endpoints = match &args.listen[..] {
-        [] => system.ports(args).into_iter().map(|port| SocketAddr::new(own.ip(), port)).collect(),
-        chosen => chosen.iter().map(|text| resolve_address(text)).collect::<Result<Vec<_>, _>>()?,
-    };
+    let endpoints = resolve_endpoints(system, args, own)?;
     let announced = args.announce.clone();
     announced.as_deref().map_or(Ok(()), check_announce_flag)?;
-    let passwords = args.passwords.as_deref().map_or(Ok(Vec::new()), read_member_passwords)?;
-    let entry = load_access_config(args, &passwords)?;
     let metrics = args.metrics.as_deref().map(resolve_address).transpose()?;
     let open = system.doors.iter().zip(endpoints.iter().copied());
     let open: Vec<_> = open.chain(metrics.map(|address| (&METRICS_ENDPOINT, address))).collect();
@@ -54,8 +58,12 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
     });
     let mut watched = None;
     let options = build_options(args, (members, place), endpoints[0], data);
+    let directory = DirectoryStart::check(system, args, &options)?;
+
     let mut ready = |handle: Handle| {
-        security.iter().for_each(|security| handle.enable_tls(security.clone()));
+        directory.on_locked();
+        credentials.tls.iter().for_each(|tls| handle.enable_tls(tls.clone()));
+        credentials.passwords.iter().for_each(|keys| handle.enable_passwords(keys.clone()));
         supervise(&handle, args, memory_limit);
         operations::serve(system, handle.clone(), Arc::clone(&contents));
         if let Some(monitor) = monitor.take() {
@@ -65,14 +73,10 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
             }
         }
         if args.with_parent {
-            channel::serve_parent_commands(Box::new(channel::SupervisedReplica(
-                handle,
-                names.clone(),
-            )));
+            let replica = channel::SupervisedReplica(handle, names.clone());
+            channel::serve_parent_commands(Box::new(replica));
         }
     };
-    let (levels, jwt_secrets, contents) =
-        (args.level.clone(), read_jwt_secrets(args)?, contents.clone());
     let start = StartConfig {
         options,
         doors: endpoints,
@@ -81,13 +85,92 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
         entry,
         passwords,
         founders,
-        levels,
-        jwt_secrets,
-        contents,
+        levels: args.level.clone(),
+        jwt_secrets: read_jwt_secrets(args)?,
+        contents: Arc::clone(&contents),
     };
     let ended = (system.serve)(start, &mut ready);
     drop(watched);
     ended.map(|()| 0)
+}
+
+/// Returns the addresses of the client listeners.
+fn resolve_endpoints(
+    system: &System,
+    args: &RunArgs,
+    own: SocketAddr,
+) -> Result<Vec<SocketAddr>, Failure> {
+    if !args.listen.is_empty() {
+        return args.listen.iter().map(|text| resolve_address(text)).collect();
+    }
+
+    // With passwords, a protocol that has none is served only on request.
+    let is_wanted = |at: usize| {
+        args.passwords.is_none() || system.doors[at].has_passwords || at < args.port.len()
+    };
+    let ports = system.ports(args).into_iter().enumerate().take_while(|(at, _)| is_wanted(*at));
+    Ok(ports.map(|(_, port)| SocketAddr::new(own.ip(), port)).collect())
+}
+
+/// The state of the data directory before the member opens it.
+struct DirectoryStart {
+    path: PathBuf,
+    last_start: Option<LastStart>,
+    /// Whether it has no data, although nothing in the flags says so.
+    is_empty: bool,
+}
+
+impl DirectoryStart {
+    /// Fails if the member would start empty by mistake.
+    fn check(system: &System, args: &RunArgs, options: &Options) -> Result<Self, Failure> {
+        let path = std::path::absolute(&options.data)?;
+        // The parent of a local cluster reports that the cluster is new.
+        if args.with_parent {
+            return Ok(Self { path, last_start: None, is_empty: false });
+        }
+
+        // A member without a fixed member port is identified by its client port.
+        let Peer { name, address } = &options.members[options.me];
+        let addresses = [address.clone(), options.clients.to_string()];
+        let address = addresses.iter().find(|address| !address.ends_with(":0"));
+        let last_start =
+            address.and_then(|address| LastStart::locate(system.name, name, address, &path));
+
+        // With --join, the cluster decides whether the directory may be empty.
+        let is_expected = args.new_cluster || options.recovers || args.join.is_some();
+        let is_empty = !is_expected && !DataDirectory(&path).has_data();
+        if is_empty && let Some(last_start) = &last_start {
+            last_start.check_is_first()?;
+        }
+        Ok(Self { path, last_start, is_empty })
+    }
+
+    /// Records the start, once the member has opened the directory and before it serves.
+    fn on_locked(&self) {
+        if self.is_empty {
+            log(&format!("starting empty, because {} had no data", self.path.display()));
+        }
+        if let Err(error) = DataDirectory(&self.path).make_private() {
+            log(&format!("warning: other users may be able to read this member's data: {error}"));
+        }
+        if let Some(Err(error)) = self.last_start.as_ref().map(LastStart::record) {
+            log(&format!(
+                "warning: cannot record this start, so one without data would not be refused: \
+                 {error}. Set XDG_STATE_HOME to a writable directory outside the data's volume"
+            ));
+        }
+    }
+}
+
+/// Fails if the members could not authenticate each other.
+fn check_member_passwords(credentials: &Credentials, members: &[Peer]) -> Result<(), Failure> {
+    if members.len() > 1 && credentials.passwords.as_ref().is_some_and(Passwords::is_empty) {
+        return Err(Failure::configuration(
+            "--passwords has only restricted keys; add one without restrictions on every member, \
+             with which the members authenticate each other",
+        ));
+    }
+    Ok(())
 }
 
 /// Applies the flags that act on a running member, and starts inspecting it.
@@ -122,7 +205,7 @@ fn resolve_members(
     system: &System,
     args: &RunArgs,
     (me, data): (&str, &Path),
-    security: Option<&TlsConfig>,
+    credentials: &Credentials,
 ) -> Result<(Vec<Peer>, usize), Failure> {
     check_name(me)?;
     let given = parse_peers(&args.members)?;
@@ -130,7 +213,7 @@ fn resolve_members(
         (Some(list), _) => list,
         (None, Some(at)) => {
             let recovers = args.recover.as_deref() == Some(me);
-            operations::join_cluster(system, (me, data), (at, security), recovers)?
+            operations::join_cluster(system, (me, data), (at, credentials), recovers)?
         }
         (None, None) => {
             let founders = args.founders.map_or(given.len(), usize::from);

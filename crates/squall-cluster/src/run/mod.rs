@@ -3,6 +3,7 @@
 pub(crate) mod access;
 pub(crate) mod addresses;
 mod compose;
+mod last_start;
 mod local_cluster;
 pub(crate) mod member;
 pub(crate) mod monitoring;
@@ -15,7 +16,7 @@ use std::time::Duration;
 
 use rustix::fs::Access;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{print_stderr, print_verbatim};
+use squall_terminal::out::print_verbatim;
 use squall_terminal::suggestions::unknown_name_message;
 use squall_terminal::{drain, stop};
 
@@ -60,16 +61,16 @@ fn list_directory(directory: &Path) -> impl Iterator<Item = PathBuf> + use<> {
     directory.read_dir().into_iter().flatten().flatten().map(|entry| entry.path())
 }
 
-/// Names the data that the default directory `used` hides, if there is any.
-fn warn_about_unused_data(system: &str, used: &Path) {
+/// Fails if the default directory `used` would hide the data in the other one.
+fn check_default_is_unambiguous(system: &str, used: &Path) -> Result<(), Failure> {
     let other = alternative_data_dir(system);
-    if other != used && has_members(&other) {
-        let (used, other) = (used.display(), other.display());
-        print_stderr(&format!(
-            "warning: using the data in {used}/, but {other}/ has members too; to use those, \
-             pass --data {other}"
-        ));
+    if other == used || !has_members(&other) {
+        return Ok(());
     }
+    let (used, other) = (used.display(), other.display());
+    Err(Failure::configuration(format!(
+        "both {used}/ and {other}/ have members; pass --data {used} or pass --data {other}"
+    )))
 }
 
 impl System {
@@ -142,7 +143,7 @@ pub fn run(systems: &[&'static System], others: &[&str], args: &RunArgs) -> Resu
     }
     let data = system.data_dir(args);
     if args.data.is_none() {
-        warn_about_unused_data(name, &data);
+        check_default_is_unambiguous(name, &data)?;
     }
     names.iter().try_for_each(|name| check_restore_is_complete(&data, name))?;
     check_data_dir(&data)?;

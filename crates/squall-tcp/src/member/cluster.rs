@@ -84,6 +84,9 @@ impl Runtime<'_> {
             if let (Some(link), Some(security)) = (&mut link, &self.handles.security) {
                 link.enable_tls(security.clone());
             }
+            if let (Some(link), Some(protection)) = (&mut link, &self.protection) {
+                protection.apply_to(link);
+            }
             self.peers.links.push(link);
         }
         // A member that has not joined yet has applied nothing.

@@ -7,11 +7,12 @@ use mio::event::Source;
 use mio::{Interest, Token};
 use squall_node::{ActorId, DriverInput, Duration, Instant, Outgoing, PeerHint, Sender};
 
+use super::protection::Authentication;
 use super::protocol::{EncodedRequest, ParsedRequest};
 use super::{CLIENT_LISTENER, MEMBER_LISTENER, Runtime, SECOND_CLIENT_LISTENER, is_failure};
 use crate::client::{Client, ConnectionStage};
 use crate::connection::{Connection, ReadStatus};
-use crate::protocol::{DecodeStep, RequestReadiness};
+use crate::protocol::{CLUSTER_ID_FIELD, DecodeStep, RequestReadiness};
 use crate::tls::TlsConfig;
 
 /// Maximum number of connections on the member port: one per member, plus some that are closing.
@@ -30,6 +31,7 @@ const TIME_SLICE_MAX: Duration = Duration::from_millis(20);
 pub(super) struct InboundConnection {
     pub(super) connection: Connection,
     pub(super) role: ConnectionRole,
+    pub(super) authentication: Authentication,
 }
 
 pub(super) enum ConnectionRole {
@@ -107,9 +109,9 @@ impl Runtime<'_> {
             {
                 self.protocol.accepted_on_second_listener(client.actor);
             }
-            self.inbound
-                .connections
-                .insert(token, Box::new(InboundConnection { connection, role }));
+            let inbound =
+                InboundConnection { connection, role, authentication: Authentication::None };
+            self.inbound.connections.insert(token, Box::new(inbound));
         }
     }
 
@@ -321,6 +323,7 @@ impl Runtime<'_> {
         let mut view = self.driver.get().view();
         view.set("connected_clients", self.inbound.by_actor.len() as u64);
         view.set("maxclients", self.inbound.max_clients as u64);
+        view.set(CLUSTER_ID_FIELD, self.directory.group);
         self.protocol.encode_view(client, &view, &mut bytes);
         bytes
     }

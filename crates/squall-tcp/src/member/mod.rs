@@ -11,6 +11,7 @@ mod heartbeats;
 mod keepalive;
 mod open;
 mod peers;
+mod protection;
 mod protocol;
 mod reports;
 mod sharing;
@@ -87,6 +88,8 @@ struct Runtime<'a> {
     handles: HandleReceiver,
     callers: Callers,
     directory: DirectoryIdentity,
+    /// `None` if the member has no passwords.
+    protection: Option<protection::Protection>,
     has_started: bool,
     stopping: Option<stopping::StopTimes>,
     /// An operator error that requires this member to stop.
@@ -227,6 +230,7 @@ impl Runtime<'_> {
                 self.handle_event(token);
             }
             self.end_grace_period(now)?;
+            self.update_protection(now);
             if self.accepts_requests() {
                 self.with_keepalive(|this| {
                     this.serve_readable_clients();
@@ -326,6 +330,8 @@ impl Runtime<'_> {
                     self.handle_control_request(&mut *request);
                     answer.send(request).ok();
                 }
+                Request::EnablePasswords(passwords) => self.enable_passwords(passwords),
+                Request::Fence(reason) => drop(self.stop_serving(reason)),
                 Request::EnableTls(security) => {
                     self.peers
                         .links

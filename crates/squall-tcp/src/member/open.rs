@@ -296,6 +296,7 @@ impl Resources {
             handles: self.handles,
             callers: self.callers,
             directory: self.directory,
+            protection: None,
             last_logged: SortedMap::new(),
             reported: ReportedState::default(),
             has_started: false,

@@ -7,7 +7,7 @@ use squall_node::{ActorId, DiskError, DriverInput, IncomingMessage, Instant};
 
 use super::Runtime;
 use super::connections::{ConnectionRole, InboundConnection};
-use crate::channel::HANDSHAKE;
+use crate::channel::{HANDSHAKE, PASSWORD_REQUIRED};
 use crate::connection::{Connection, ReadStatus};
 use crate::directory::{Admission, fence_directory};
 use crate::frame::{self, ClusterNotice, Hello, MessageFrame};
@@ -50,14 +50,13 @@ impl Runtime<'_> {
                     continue;
                 }
                 ConnectionRole::Member(from) => from,
-                ConnectionRole::Unidentified if bytes == HANDSHAKE => {
-                    connection.role = ConnectionRole::Operator;
-                    return Ok(());
-                }
                 ConnectionRole::Unidentified => {
-                    connection.role =
-                        self.handle_hello(&Hello::decode(bytes)?, &mut connection.connection)?;
+                    let opening = bytes.to_vec();
                     connection.connection.consume(used);
+                    self.handle_opening_frame(&opening, connection)?;
+                    if matches!(connection.role, ConnectionRole::Operator) {
+                        return Ok(());
+                    }
                     continue;
                 }
                 ConnectionRole::Pending | ConnectionRole::Operator | ConnectionRole::Client(_) => {
@@ -78,6 +77,32 @@ impl Runtime<'_> {
                 return Err(error.to_string());
             }
             Ok(ReadStatus::Closed) | Err(_) => return Err(String::new()),
+        }
+        Ok(())
+    }
+
+    /// Handles a frame that precedes the messages: a step in showing a password, an operator's
+    /// handshake, or a member's hello.
+    fn handle_opening_frame(
+        &mut self,
+        bytes: &[u8],
+        inbound: &mut InboundConnection,
+    ) -> Result<(), String> {
+        let response = self.authenticate(&mut inbound.authentication, bytes);
+        let response = response.inspect_err(|why| send_refusal(&mut inbound.connection, why))?;
+
+        if let Some(response) = response {
+            frame::put_payload(inbound.connection.output_mut(), &response);
+        } else if bytes != HANDSHAKE {
+            inbound.role = self.handle_hello(&Hello::decode(bytes)?, inbound)?;
+        } else if self.operator_needs_password(&inbound.authentication) {
+            // A connection that only repeats this frame must not fill the output buffer.
+            if inbound.connection.unsent_bytes() > 0 {
+                return Err("a password is required".to_owned());
+            }
+            frame::put_payload(inbound.connection.output_mut(), PASSWORD_REQUIRED);
+        } else {
+            inbound.role = ConnectionRole::Operator;
         }
         Ok(())
     }
@@ -109,16 +134,16 @@ impl Runtime<'_> {
     fn handle_hello(
         &mut self,
         hello: &Hello,
-        connection: &mut Connection,
+        inbound: &mut InboundConnection,
     ) -> Result<ConnectionRole, String> {
-        let greeted = self.admit_peer(hello);
+        let greeted = self
+            .check_member_password(&inbound.authentication)
+            .and_then(|()| self.admit_peer(hello));
         let is_of_cluster = hello.cluster == self.peers.cluster;
         match &greeted {
             Ok(ConnectionRole::Member(_)) => self.log_refusal(hello.from as usize, ""),
             Err(why) if !why.is_empty() => {
-                frame::put_refusal(connection.output_mut(), why);
-                // The connection is closed even if this fails.
-                connection.flush().ok();
+                send_refusal(&mut inbound.connection, why);
                 if is_of_cluster {
                     self.log_refusal(hello.from as usize, why);
                     return Err(String::new());
@@ -207,7 +232,7 @@ impl Runtime<'_> {
     }
 
     /// Ends the member because it has the wrong directory. Returns an empty reason for the peer.
-    fn stop_serving(&mut self, why: String) -> String {
+    pub(super) fn stop_serving(&mut self, why: String) -> String {
         if self.directory.group != 0
             && let Err(error) = fence_directory(&self.options.data, &why)
         {
@@ -276,4 +301,10 @@ impl Runtime<'_> {
             }
         }
     }
+}
+
+fn send_refusal(connection: &mut Connection, why: &str) {
+    frame::put_refusal(connection.output_mut(), why);
+    // The connection is closed even if this fails.
+    connection.flush().ok();
 }

@@ -41,8 +41,9 @@ impl Runtime<'_> {
     pub(super) fn read_stalled_clients(&mut self, now: Instant) {
         let mut buffered: usize = self.inbound.stalls.values().map(|stall| stall.input).sum();
         for (token, mut stall) in std::mem::take(&mut self.inbound.stalls) {
-            let Some(InboundConnection { connection, role: ConnectionRole::Client(client) }) =
-                self.inbound.connections.get_mut(&token).map(AsMut::as_mut)
+            let Some(InboundConnection {
+                connection, role: ConnectionRole::Client(client), ..
+            }) = self.inbound.connections.get_mut(&token).map(AsMut::as_mut)
             else {
                 continue;
             };

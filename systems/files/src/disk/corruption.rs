@@ -10,7 +10,7 @@ use std::sync::Mutex;
 use squall_cluster::lock;
 use squall_shards::ShardName;
 
-use super::sync_directory;
+use super::{at_path, create_directory, sync_directory};
 
 const DIRECTORY: &str = "corrupt-shards";
 
@@ -57,10 +57,11 @@ impl CorruptShards {
         state.shards.insert(name, position);
         drop(state);
         if !self.directory.exists() {
-            fs::create_dir_all(&self.directory)?;
+            create_directory(&self.directory)?;
             self.directory.parent().map_or(Ok(()), sync_directory)?;
         }
-        File::create(self.directory.join(name.to_string()))?;
+        let path = self.directory.join(name.to_string());
+        File::create(&path).map_err(at_path(&path))?;
         sync_directory(&self.directory)
     }
 

@@ -62,12 +62,41 @@ pub(crate) struct Disk {
     log: fn(&str),
 }
 
+/// Returns a function that adds a file's path to an error.
+fn at_path(path: &Path) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
 fn sync_directory(path: &Path) -> io::Result<()> {
-    File::open(path)?.sync_all()
+    File::open(path).and_then(|directory| directory.sync_all()).map_err(at_path(path))
+}
+
+fn create_directory(path: &Path) -> io::Result<()> {
+    fs::create_dir_all(path).map_err(at_path(path))
+}
+
+/// Returns the shards in one of the directories below `root`. Other files are ignored, even if
+/// their names are those of shards that belong elsewhere.
+fn list_shards(root: &Path, group: u32) -> Vec<ShardName> {
+    let files = fs::read_dir(root.join(format!("{group:02x}"))).into_iter().flatten().flatten();
+    let shards = files.filter_map(|file| {
+        let name = ShardName::parse(file.file_name().to_str()?)?;
+        (file.path() == root.join(relative_path(name))).then_some(name)
+    });
+    shards.collect()
+}
+
+/// Removes the replacements that an earlier process did not finish. Their names are numbers.
+fn remove_staged_shards(directory: &Path) {
+    for file in fs::read_dir(directory).into_iter().flatten().flatten() {
+        if file.file_name().as_encoded_bytes().iter().all(u8::is_ascii_digit) {
+            fs::remove_file(file.path()).ok();
+        }
+    }
 }
 
 fn device_and_inode(directory: &Path) -> io::Result<(u64, u64)> {
-    fs::metadata(directory).map(|it| (it.dev(), it.ino()))
+    fs::metadata(directory).map(|it| (it.dev(), it.ino())).map_err(at_path(directory))
 }
 
 /// Returns the path of a shard within [`SHARDS_DIR`].
@@ -101,15 +130,15 @@ impl Disk {
         if expects_shards && !disk.root.exists() {
             disk.begin_rebuild()?;
         }
-        fs::remove_dir_all(disk.root.join(STAGING_DIR)).ok();
+        remove_staged_shards(&disk.root.join(STAGING_DIR));
         disk.create_directories()?;
         disk.check_health();
         Ok(disk)
     }
 
     fn create_directories(&self) -> io::Result<()> {
-        fs::create_dir_all(self.root.join(STAGING_DIR))?;
-        (0..SUBDIRS).try_for_each(|group| fs::create_dir_all(self.directory(group.into())))?;
+        create_directory(&self.root.join(STAGING_DIR))?;
+        (0..SUBDIRS).try_for_each(|group| create_directory(&self.directory(group.into())))?;
         sync_directory(&self.root)?;
         sync_directory(&self.data_dir)
     }
@@ -118,7 +147,8 @@ impl Disk {
     pub(crate) fn begin_rebuild(&self) -> io::Result<()> {
         self.losses.fetch_add(1, Relaxed);
         self.is_rebuilding.store(true, Relaxed);
-        File::create(self.data_dir.join(REBUILD_MARKER))?;
+        let marker = self.data_dir.join(REBUILD_MARKER);
+        File::create(&marker).map_err(at_path(&marker))?;
         sync_directory(&self.data_dir)
     }
 
@@ -186,9 +216,15 @@ impl Disk {
             ShardRequest::Has(name) if self.corrupt.contains(name) => {
                 Err(ErrorKind::NotFound.into())
             }
-            ShardRequest::Has(name) => fs::metadata(self.path(name)).map(drop).map(done),
+            ShardRequest::Has(name) => {
+                let path = self.path(name);
+                fs::metadata(&path).map(drop).map(done).map_err(at_path(&path))
+            }
             ShardRequest::Remove(name) => {
-                fs::remove_file(self.path(name)).map(|()| self.corrupt.remove(name)).map(done)
+                let path = self.path(name);
+                fs::remove_file(&path).map_err(at_path(&path))?;
+                self.corrupt.remove(name);
+                Ok(Bytes::new())
             }
             ShardRequest::Ping => Ok(Bytes::new()),
         });
@@ -222,7 +258,7 @@ impl Disk {
             _ => {
                 // A failing disk must not flood the log.
                 if (self.errors.fetch_add(1, Relaxed) + 1).is_power_of_two() {
-                    (self.log)(&format!("{}: {error}", self.root.display()));
+                    (self.log)(&error.to_string());
                 }
                 ShardError::Failed
             }
@@ -231,7 +267,8 @@ impl Disk {
 
     /// Reads a shard, and records whether it is corrupt, whichever member asks for it.
     fn get(&self, name: ShardName) -> io::Result<Bytes> {
-        let shard = fs::read(self.path(name)).map(Bytes::from);
+        let path = self.path(name);
+        let shard = fs::read(&path).map(Bytes::from);
         match &shard {
             Ok(shard) if unseal(name, shard).is_some() => self.corrupt.remove(name),
             Err(error) if Errno::from_io_error(error) != Some(Errno::IO) => {}
@@ -239,7 +276,7 @@ impl Disk {
                 self.corrupt.insert(name).map_err(|error| self.classify_error(&error)).ok();
             }
         }
-        shard
+        shard.map_err(at_path(&path))
     }
 
     /// See [`Host::latest_corruption`](squall_shards::Host::latest_corruption).
@@ -254,7 +291,7 @@ impl Disk {
                 let number = self.replacements.fetch_add(1, Relaxed);
                 let staged = self.root.join(STAGING_DIR).join(number.to_string());
                 write_new_file(&staged, bytes)?;
-                fs::rename(staged, &path)?;
+                fs::rename(staged, &path).map_err(at_path(&path))?;
             }
             result => result?,
         }
@@ -265,9 +302,7 @@ impl Disk {
 
     /// Returns the shards of one directory, or `None` after the last one. Other files are ignored.
     pub(crate) fn list(&self, group: u32) -> Option<Vec<ShardName>> {
-        let files = fs::read_dir(self.directory(group.into())).into_iter().flatten().flatten();
-        let names = files.filter_map(|file| ShardName::parse(file.file_name().to_str()?));
-        (group < SUBDIRS).then(|| names.collect())
+        (group < SUBDIRS).then(|| list_shards(&self.root, group))
     }
 
     pub(crate) fn is_nearly_full(&self) -> bool {
@@ -298,8 +333,8 @@ impl Disk {
 }
 
 fn write_new_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
-    let mut file = File::create_new(path)?;
-    file.write_all(bytes).and_then(|()| file.sync_data()).inspect_err(|_| {
+    let mut file = File::create_new(path).map_err(at_path(path))?;
+    file.write_all(bytes).and_then(|()| file.sync_data()).map_err(at_path(path)).inspect_err(|_| {
         fs::remove_file(path).ok();
     })
 }

@@ -5,8 +5,9 @@ use std::fs;
 use std::path::Path;
 
 use squall_cluster::Failure;
+use squall_tcp::DataDirectory;
 
-use super::{Disk, SHARDS_DIR};
+use super::{Disk, SHARDS_DIR, SUBDIRS, list_shards};
 
 const OWNER_FILE: &str = "INDEX";
 
@@ -19,14 +20,13 @@ pub(crate) struct DiskOwner {
 
 /// Returns whether a member has ever stored its index in this directory.
 pub(crate) fn has_index(data: &Path) -> bool {
-    let mut names = fs::read_dir(data).into_iter().flatten().flatten().map(|it| it.file_name());
-    names.any(|name| name.to_string_lossy().starts_with("member."))
+    DataDirectory(data).has_identity()
 }
 
 /// Fails if a directory has shards but no index, as after a partial copy.
 pub(crate) fn check_index_exists(data: &Path) -> Result<(), Failure> {
-    let groups = fs::read_dir(data.join(SHARDS_DIR)).into_iter().flatten().flatten();
-    let mut shards = groups.flat_map(|group| fs::read_dir(group.path()).into_iter().flatten());
+    let root = data.join(SHARDS_DIR);
+    let mut shards = (0..SUBDIRS).flat_map(|group| list_shards(&root, group));
     if has_index(data) || shards.next().is_none() {
         return Ok(());
     }

@@ -1,5 +1,6 @@
 //! The backup file: the commands of each key in RESP, then an `ECHO` with the number of keys and a
-//! checksum. Files from older versions have no checksum.
+//! checksum. Files from older versions have no checksum. Another `ECHO` before it may name the
+//! source's cluster.
 //!
 //! A key is one `SET`, or a `DEL` followed by the commands that fill a collection and set its
 //! expiry. Running the commands of a key again therefore gives the same result.
@@ -20,6 +21,8 @@ use crate::client::write_request;
 
 /// Prefix of the argument of the final `ECHO` command.
 pub(super) const END_PREFIX: &str = "squall: the end of a backup, keys:";
+/// Prefix of the argument of the `ECHO` before it, which names the cluster of a squall store.
+pub(super) const CLUSTER_PREFIX: &str = "squall: a backup of the cluster ";
 /// Separates the number of keys from the checksum, which is the SHA-1 of all earlier commands.
 const CHECKSUM_LABEL: &str = ", sha1: ";
 /// Maximum number of elements in one command. `COMMAND_BYTES` limits its size, unless a single
@@ -82,6 +85,10 @@ pub(super) fn write_key(
 
 pub(super) fn write_select(out: &mut impl Write, database: u8) -> io::Result<()> {
     write_request(out, &[b"SELECT", database.to_string().as_bytes()])
+}
+
+pub(super) fn write_cluster_id(out: &mut impl Write, cluster: u64) -> io::Result<()> {
+    write_request(out, &[b"ECHO", format!("{CLUSTER_PREFIX}{cluster}").as_bytes()])
 }
 
 /// Computes the checksum of the commands that are written through it.
@@ -168,6 +175,12 @@ impl<'f> Reader<'f> {
         let mut first = self.read_command()?;
         if first[0] == b"SELECT" {
             self.select_database(&first)?;
+            first = self.read_command()?;
+        }
+        if let [verb, text] = &first[..]
+            && verb == b"ECHO"
+            && text.starts_with(CLUSTER_PREFIX.as_bytes())
+        {
             first = self.read_command()?;
         }
         let words: Vec<&[u8]> = first.iter().map(Vec::as_slice).collect();
@@ -293,7 +306,7 @@ impl<'f> Reader<'f> {
             if exact != rest[..request.used] || parts.is_empty() {
                 return Err(self.edited_file_error("a length or a line ending is wrong"));
             }
-            if parts[0] != b"ECHO" {
+            if !matches!(parts[..], [b"ECHO", text] if text.starts_with(END_PREFIX.as_bytes())) {
                 self.digest.update(&exact);
             }
             let command = parts.into_iter().map(<[u8]>::to_vec).collect();

@@ -74,11 +74,36 @@ pub fn verify(file: &mut dyn Read) -> io::Result<Summary> {
 /// # Errors
 /// Fails if the file cannot be read.
 pub fn has_end_marker(file: &mut (impl Read + Seek)) -> io::Result<bool> {
+    Ok(read_end_marker(file)?.is_some())
+}
+
+/// The contents of the last commands of a backup.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct EndMarker {
+    /// The declared number of keys.
+    pub keys: u64,
+    /// The ID of the source's cluster. Redis servers and earlier versions report none.
+    pub cluster: Option<u64>,
+}
+
+/// Reads the end of a file. Returns `None` unless it is that of a backup.
+///
+/// # Errors
+/// Fails if the file cannot be read.
+pub fn read_end_marker(file: &mut (impl Read + Seek)) -> io::Result<Option<EndMarker>> {
     let length = file.seek(SeekFrom::End(0))?;
     file.seek(SeekFrom::Start(length.saturating_sub(TAIL_BYTES)))?;
     let mut tail = Vec::new();
     file.take(TAIL_BYTES).read_to_end(&mut tail)?;
-    Ok(String::from_utf8_lossy(&tail).contains(&format!("\r\n{}", file::END_PREFIX)))
+
+    let tail = String::from_utf8_lossy(&tail);
+    let number_after = |prefix: &str| {
+        let (_, rest) = tail.rsplit_once(&format!("\r\n{prefix}"))?;
+        rest.trim_start().split([',', '\r']).next()?.parse().ok()
+    };
+    let cluster = number_after(file::CLUSTER_PREFIX);
+    Ok(number_after(file::END_PREFIX).map(|keys| EndMarker { keys, cluster }))
 }
 
 /// Returns the number of keys in the store at this address.

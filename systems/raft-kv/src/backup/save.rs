@@ -117,6 +117,9 @@ impl Target {
 
         let count = backup.saved.len();
         backup.unsupported.into_result()?;
+        if let Some(cluster) = backup.source.cluster_id() {
+            file::write_cluster_id(&mut backup.out, cluster)?;
+        }
         backup.out.finish(count)?;
         Ok((count, backup.source.into_accepted()))
     }

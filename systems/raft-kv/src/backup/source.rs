@@ -19,8 +19,8 @@ const SILENCE_SECONDS_MAX: u64 = 30;
 /// The servers of one backup, as they were at their first checks.
 pub(super) struct SourceMonitor {
     servers: SortedMap<Address, Identity>,
-    /// Whether the source is one of squall's stores.
-    is_store: bool,
+    /// The cluster's ID, if the source is one of squall's stores and has reported it.
+    cluster_id: Option<u64>,
     /// The problems found so far, or `None` if a problem ends the backup.
     accepted: Option<SortedSet<String>>,
 }
@@ -45,11 +45,15 @@ struct Observation {
 
 impl SourceMonitor {
     pub(super) fn refusing() -> Self {
-        Self { servers: SortedMap::new(), is_store: false, accepted: None }
+        Self { servers: SortedMap::new(), cluster_id: None, accepted: None }
     }
 
     pub(super) fn accepting() -> Self {
         Self { accepted: Some(SortedSet::new()), ..Self::refusing() }
+    }
+
+    pub(super) const fn cluster_id(&self) -> Option<u64> {
+        self.cluster_id
     }
 
     pub(super) fn is_redis_cluster(&self) -> bool {
@@ -58,12 +62,13 @@ impl SourceMonitor {
 
     /// Checks the server that `client` is connected to.
     pub(super) fn check(&mut self, client: &mut Client, at: &Address) -> Result<(), AttemptError> {
-        if self.is_store {
+        if self.cluster_id.is_some() {
             return Ok(());
         }
         let info = query_text(client, &[b"INFO"])?;
-        if info.as_deref().is_some_and(|info| field(info, "squall_version").is_some()) {
-            self.is_store = true;
+        if let Some(info) = info.as_deref().filter(|info| field(info, "squall_version").is_some()) {
+            let id = field(info, squall_tcp::CLUSTER_ID_FIELD).and_then(|id| id.parse().ok());
+            self.cluster_id = id.filter(|id| *id != 0);
             return Ok(());
         }
 

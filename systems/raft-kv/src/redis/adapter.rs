@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use squall_node::{Field, Outgoing, Refusal, View, code};
 use squall_replica::Message;
-use squall_tcp::{DecodeStep, Protocol, RequestReadiness};
+use squall_tcp::{CLUSTER_ID_FIELD, DecodeStep, Protocol, RequestReadiness};
 use squall_wire::resp::{Reply, write_reply};
 
 use super::pipeline::Followup;
@@ -309,6 +309,7 @@ impl Protocol for Redis {
         let mut text =
             format!("# Server\r\nredis_version:7.0.15\r\nredis_mode:{}\r\n", client.server_mode());
         text.push_str(concat!("squall_version:", env!("CARGO_PKG_VERSION"), "\r\n"));
+        text.push_str(&format!("{CLUSTER_ID_FIELD}:{}\r\n", count_field(node, CLUSTER_ID_FIELD)));
         // Every member accepts writes, so each reports itself as a primary.
         text.push_str("# Replication\r\nrole:master\r\nconnected_slaves:0\r\n");
         text.push_str(&usage_sections(node));
@@ -320,7 +321,7 @@ impl Protocol for Redis {
         }
         text.push_str("# Raft\r\n");
         let is_shown = |name: &str| {
-            [KEYSPACE_FIELD, QUORUM_FOLLOWERS_FIELD].contains(&name)
+            [CLUSTER_ID_FIELD, KEYSPACE_FIELD, QUORUM_FOLLOWERS_FIELD].contains(&name)
                 || CLIENT_FIELDS.contains(&name)
                 || MEMORY_FIELDS.contains(&name)
         };

@@ -28,6 +28,9 @@ pub(super) struct Header {
     pub(super) system: String,
     /// When the backup began, in nanoseconds since the Unix epoch. This also identifies it.
     pub(super) taken_ns: u64,
+    /// The ID of the cluster, or 0 if it is unknown, as in the backups of earlier versions.
+    #[serde(default)]
+    pub(super) cluster: u64,
 }
 
 /// Returns whether a file starts like a snapshot backup. This consumes the start of a pipe; see

@@ -3,6 +3,7 @@
 mod file;
 mod input;
 mod output;
+mod provenance;
 
 mod save;
 mod survivors;
@@ -22,6 +23,7 @@ pub use self::file::is_snapshot;
 pub use self::input::BackupInput;
 pub(crate) use self::marker::{check_restore_is_complete, is_marked};
 pub use self::output::BackupOutput;
+pub use self::provenance::Provenance;
 pub use self::restore::{restore, restore_from};
 pub use self::save::{save, save_to};
 pub use self::survivors::{save_stopped, save_survivors, save_survivors_to};

@@ -14,9 +14,13 @@ use crate::operations::protocol::{Error, Request, call};
 use crate::operations::session::Session;
 use crate::system::Descriptor;
 
-pub(super) fn begin_backup<'f>(file: &'f File, system: &Descriptor) -> io::Result<Writer<'f>> {
+pub(super) fn begin_backup<'f>(
+    file: &'f File,
+    system: &Descriptor,
+    cluster: u64,
+) -> io::Result<Writer<'f>> {
     let taken_ns = u64::try_from(jiff::Timestamp::now().as_nanosecond()).unwrap_or(1);
-    Writer::begin(file, &Header { system: system.name.to_owned(), taken_ns })
+    Writer::begin(file, &Header { system: system.name.to_owned(), taken_ns, cluster })
 }
 
 /// Replaces the file at `path` with the output of `write`, unless that fails.
@@ -61,7 +65,10 @@ pub fn save_to(
         Error::Refused(format!("{}: {error}", path.display()))
     };
 
-    let mut file = begin_backup(output.file(), system).map_err(unwritable)?;
+    // A member that is still joining its cluster does not know that cluster's ID.
+    session.retry(0, &mut |_| Ok(()))?;
+    let mut file =
+        begin_backup(output.file(), system, session.report.cluster).map_err(unwritable)?;
     for group in 0..system.group_count() {
         let start = file.position().map_err(unwritable)?;
         let saved = session.retry(group, &mut |channel| {

@@ -7,7 +7,7 @@ use squall_node::{ActorId, DiskError};
 use squall_replica::control::archive::{self, ArchiveItem};
 use squall_replica::control::{EntryId, Index, Term};
 use squall_replica::groups::voting_groups;
-use squall_tcp::{ServeError, StoppedMember};
+use squall_tcp::{DataDirectory, ServeError, StoppedMember};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stderr;
 
@@ -81,7 +81,7 @@ pub fn save_survivors_to(
         return Err(Failure::data(format!("back up a running {} cluster with --at", system.name)));
     }
     let unwritable = |error| Failure::cannot_create(format!("{}: {error}", path.display()));
-    let mut file = begin_backup(output.file(), system).map_err(unwritable)?;
+    let mut file = begin_backup(output.file(), system, cluster).map_err(unwritable)?;
     let mut lost_count = 0;
     for group in 0..system.group_count() {
         let member = match most_up_to_date_member(&mut members, system, group, skips_lost) {
@@ -111,11 +111,9 @@ pub fn save_survivors_to(
 
 /// Returns whether a directory has a member's shards, but none of the files that identify it.
 fn has_only_shards(directory: &Path) -> bool {
-    let mut names =
-        fs::read_dir(directory).into_iter().flatten().flatten().map(|it| it.file_name());
     directory.join("shards").is_dir()
         && !is_marked(directory)
-        && !names.any(|it| it.to_string_lossy().starts_with("member."))
+        && !DataDirectory(directory).has_identity()
 }
 
 /// Another cluster's shards can have the same names, and would pass their checksums.

@@ -107,6 +107,16 @@ impl Inspector {
                  see \"Diverged replicas\" in `squall help operations`"
             ));
         }
+
+        // As a leader, this member would serve its state to the clients of all others too.
+        if self.comparisons.is_outvoted() {
+            let name = &overview.list.members[overview.me].name;
+            self.handle.fence(format!(
+                "the data of {name} differs from that of a majority of the members. Move this \
+                 directory aside, and start {name} with an empty one and --recover {name}"
+            ));
+        }
+
         let groups_without_majority = self.report_stuck_recovery(inspection, &overview, &published);
         self.handle.set_heartbeat_payload(json!(ReplicaHealth {
             is_recovering: inspection.is_recovering,

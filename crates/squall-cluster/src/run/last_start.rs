@@ -1,0 +1,135 @@
+//! Remembers where each member keeps its data, so that it does not start empty by mistake.
+//!
+//! A missing directory alone looks like a first start, and a whole cluster can be affected at once.
+//! The record is therefore kept elsewhere: in `squall/members` of the user's state directory, in a
+//! file that is named after the member's system, name and address, and holds the directory's path.
+
+use std::env;
+use std::ffi::OsString;
+use std::fs;
+use std::io::{self, Write};
+use std::os::unix::ffi::{OsStrExt, OsStringExt};
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use squall_tcp::DataDirectory;
+use squall_terminal::exit::Failure;
+use squall_terminal::out::shell_quote;
+use tempfile::NamedTempFile;
+
+/// Beyond this number of records, the oldest of those whose data is gone are removed.
+const RECORDS_MAX: usize = 1_000;
+/// The data directory of a simulated server, whose every run begins on a new machine.
+const SIMULATED_DATA: &str = "/squall-data";
+
+/// The record of one member.
+#[derive(Debug)]
+pub(super) struct LastStart {
+    name: String,
+    path: PathBuf,
+    /// The absolute path of the directory that the member is about to use.
+    data: PathBuf,
+}
+
+impl LastStart {
+    /// Returns the record of the member at `address`, or `None` if there is no place for one.
+    pub(super) fn locate(system: &str, name: &str, address: &str, data: &Path) -> Option<Self> {
+        assert!(data.is_absolute(), "a later start may have another working directory");
+        let variable = |name| env::var_os(name).map(PathBuf::from).filter(|dir| dir.is_absolute());
+        let state =
+            variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")))?;
+        if data.starts_with(SIMULATED_DATA) {
+            return None;
+        }
+
+        let file = format!("{system}-{name}@{}{}", address.replace('/', "_"), network_suffix());
+        let path = state.join("squall/members").join(file);
+        Some(Self { name: name.to_owned(), path, data: data.to_owned() })
+    }
+
+    /// Fails if the member, whose directory is empty, has run there or still has data elsewhere.
+    pub(super) fn check_is_first(&self) -> Result<(), Failure> {
+        let Some(earlier) = read_record(&self.path) else { return Ok(()) };
+        let (name, data) = (&self.name, quote(&self.data));
+
+        let problem = if resolve_links(&earlier) == resolve_links(&self.data) {
+            format!(
+                "{name} has lost its data: it has run in {data} before, but that directory is now \
+                 missing or empty. If its volume is not mounted, mount it. If the data is gone, \
+                 pass --recover {name} to copy it from the other members, or restore a backup."
+            )
+        } else if DataDirectory(&earlier).has_data() {
+            format!(
+                "{name} has no data in {data}: it last ran in {}. To continue with that data, \
+                 pass --data {}.",
+                quote(&earlier),
+                quote(earlier.parent().unwrap_or(&earlier))
+            )
+        } else {
+            // The earlier data was deleted, and this is another directory.
+            return Ok(());
+        };
+        Err(Failure::configuration(format!(
+            "{problem} To start a new, empty cluster instead, pass --new-cluster once"
+        )))
+    }
+
+    /// Durably records the member's directory. An error names the record.
+    pub(super) fn record(&self) -> io::Result<()> {
+        if read_record(&self.path).as_ref() == Some(&self.data) {
+            return Ok(());
+        }
+        let records = self.path.parent().expect("the path has several components");
+        let write = || {
+            fs::create_dir_all(records)?;
+            let mut file = NamedTempFile::new_in(records)?;
+            file.write_all(self.data.as_os_str().as_bytes())?;
+            file.as_file().sync_all()?;
+            file.persist(&self.path)?;
+            fs::File::open(records)?.sync_all()
+        };
+        write().map_err(|error: io::Error| {
+            io::Error::new(error.kind(), format!("{}: {error}", self.path.display()))
+        })?;
+        remove_surplus_records(records);
+        Ok(())
+    }
+}
+
+fn read_record(path: &Path) -> Option<PathBuf> {
+    Some(OsString::from_vec(fs::read(path).ok()?).into())
+}
+
+fn quote(path: &Path) -> String {
+    shell_quote(&path.display().to_string()).into_owned()
+}
+
+/// Resolves the links in the part of a path that exists.
+fn resolve_links(path: &Path) -> PathBuf {
+    let resolve = |ancestor: &Path| {
+        Some(ancestor.canonicalize().ok()?.join(path.strip_prefix(ancestor).ok()?))
+    };
+    path.ancestors().find_map(resolve).unwrap_or_else(|| path.to_owned())
+}
+
+/// Distinguishes the network namespaces of Linux, in which equal addresses are unrelated. The
+/// machine's own has no suffix, since its number may change with the kernel.
+fn network_suffix() -> String {
+    let is_initial = Path::new("/proc/sys/net/core/netdev_max_backlog").exists();
+    match fs::metadata("/proc/self/ns/net") {
+        Ok(namespace) if !is_initial => format!("-net{}", namespace.ino()),
+        _ => String::new(),
+    }
+}
+
+fn remove_surplus_records(records: &Path) {
+    let mut entries: Vec<_> = fs::read_dir(records).into_iter().flatten().flatten().collect();
+    entries.retain(|entry| entry.file_name().as_bytes().contains(&b'@'));
+    let Some(surplus) = entries.len().checked_sub(RECORDS_MAX) else { return };
+
+    entries.sort_by_cached_key(|entry| entry.metadata().and_then(|file| file.modified()).ok());
+    let is_obsolete = |path: &PathBuf| read_record(path).is_some_and(|data| !data.exists());
+    for path in entries.iter().map(fs::DirEntry::path).filter(is_obsolete).take(surplus) {
+        fs::remove_file(path).ok();
+    }
+}
