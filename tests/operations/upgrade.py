@@ -3,6 +3,7 @@
 It fails if an acknowledged write is lost, if writes stop, if a feature of OLD stops working, or if
 one above OLD's feature level is accepted before the last member is upgraded. NEW must also verify
 and restore the backups and exports that OLD took, and rescue the directories that OLD wrote.
+It may replace those backups, but no other cluster may. A second cluster has passwords.
 """
 
 from __future__ import annotations
@@ -27,9 +28,10 @@ from features import FEATURES, Feature, stored_level
 from harness.checks import Failure, require
 from harness.cluster import Cluster, Member, groups
 from harness.ports import HOST
-from harness.processes import execute, init_script, log_tails, program
+from harness.processes import Outcome, execute, init_script, log_tails, program
 from load import BATCH_KEYS
 from pipelined import CLIENTS, PipelinedLoad
+from protected_upgrade import ProtectedUpgrade
 from protocols import RETRYABLE
 
 # Each step waits for this many pipelines' worth of acknowledged writes.
@@ -85,6 +87,9 @@ class Upgrade:
             self.continues("kill and restart all", self.new)
             self.load.stop()
             self.check("read through each member", self.load, self.expected())
+            for name in ("old.backup", "old-keys.resp"):
+                if (file := self.directory / name) in self.backups:
+                    self.replace_copy(self.cluster, file).succeeded()
         for file, expected in self.backups.items():
             self.restore(file, expected)
 
@@ -208,6 +213,12 @@ class Upgrade:
         self.cluster.start_all(self.old.binary)
         self.continues(f"take {file.name}", self.old)
 
+    def replace_copy(self, cluster: Cluster, file: Path) -> Outcome:
+        """Backs up a cluster over a copy of `file`, with a backup of the same kind."""
+        member, copy = cluster.running()[0], shutil.copy(file, self.directory / "nightly")
+        address = f"{HOST}:{member.client_port}" if file.suffix == ".resp" else member.address
+        return execute(self.new.binary, "backup", copy, "--replace", "--at", address)
+
     def verify(self, file: Path) -> None:
         """Requires that NEW accepts a backup, and rejects its first half."""
         execute(self.new.binary, "backup", file, "--verify").succeeded()
@@ -233,6 +244,8 @@ class Upgrade:
                 load.progress(load.client_type.DEPTH)
             # Checking last also detects new writes that reuse the IDs of restored ones.
             self.check(f"restore {file.name}", load, replace(expected, receipts=load.receipts()))
+            if file.stem.startswith("old"):
+                self.replace_copy(cluster, file).refused("was not replaced")
 
     def check(self, step: str, load: PipelinedLoad, expected: Expected) -> None:
         """Reads every write through each member, and each attempt's key through one of them."""
@@ -290,6 +303,7 @@ def passes(old: Release, new: Release, name: str) -> bool:
     directory = Path(tempfile.mkdtemp(prefix=f"upgrade-{name}-"))
     try:
         Upgrade(old, new, name, directory).run()
+        ProtectedUpgrade(old.binary, new.binary, name, directory).run(old.level)
     except (Failure, *RETRYABLE) as failure:
         print(f"{name} FAILED: {failure}\n{log_tails(directory)}")
         return False
