@@ -117,6 +117,7 @@ fn probe_namespaces(can_lose_power: bool) -> Result<(), String> {
 }
 
 /// Returns an unused path for a machine's directory. It never needs quoting in a shell command.
+/// squall's own members recognize the name, and keep no record of a start there.
 pub(crate) fn unused_dir_path() -> PathBuf {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
     let parent = Some(std::env::temp_dir())

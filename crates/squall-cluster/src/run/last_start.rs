@@ -5,7 +5,7 @@
 //! file that is named after the member's system, name and address, and holds the directory's path.
 
 use std::env;
-use std::ffi::OsString;
+use std::ffi::{OsStr, OsString};
 use std::fs;
 use std::io::{self, Write};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -19,8 +19,6 @@ use tempfile::NamedTempFile;
 
 /// Beyond this number of records, the oldest of those whose data is gone are removed.
 const RECORDS_MAX: usize = 1_000;
-/// The data directory of a simulated server, whose every run begins on a new machine.
-const SIMULATED_DATA: &str = "/squall-data";
 
 /// The record of one member.
 #[derive(Debug)]
@@ -38,7 +36,7 @@ impl LastStart {
         let variable = |name| env::var_os(name).map(PathBuf::from).filter(|dir| dir.is_absolute());
         let state =
             variable("XDG_STATE_HOME").or_else(|| Some(variable("HOME")?.join(".local/state")))?;
-        if data.starts_with(SIMULATED_DATA) {
+        if is_under_test(data) {
             return None;
         }
 
@@ -94,6 +92,16 @@ impl LastStart {
         remove_surplus_records(records);
         Ok(())
     }
+}
+
+/// Returns whether `squall test --cluster` has provided a directory, in virtual or in real time.
+/// Each of its runs begins on new machines, whatever an earlier one has left behind.
+fn is_under_test(data: &Path) -> bool {
+    let is_scratch = |name: &OsStr| {
+        let random = name.as_bytes().strip_prefix(b"squall-").unwrap_or_default();
+        random.len() == 12 && random.iter().all(u8::is_ascii_hexdigit)
+    };
+    data.starts_with("/squall-data") || data.iter().any(is_scratch)
 }
 
 fn read_record(path: &Path) -> Option<PathBuf> {
