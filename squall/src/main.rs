@@ -10,6 +10,7 @@ mod cli;
 mod panic;
 mod systems;
 
+use std::ffi::OsString;
 use std::process::ExitCode;
 
 use clap::Parser;
@@ -18,7 +19,7 @@ use squall_commands::{
     analyze, bench, check, clean, debug, demo, doc, doctor, hunt, replay, serve, test, view,
 };
 use squall_terminal::exit::Failure;
-use squall_terminal::out;
+use squall_terminal::{out, secrets};
 use squall_workbench::nodes::ServeError;
 
 use crate::cli::{Cli, CliCommand};
@@ -43,6 +44,9 @@ fn main() -> ExitCode {
         Err(error) => return cli::report_usage_error(&error, &typed),
     };
     let is_json = cli.verb.as_ref().is_some_and(prints_json);
+    if let Some(command) = &cli.verb {
+        protect_secrets(command, &typed);
+    }
     let _reaper = cli.verb.as_ref().is_some_and(runs_programs).then(squall_world::Reaper::install);
     let done = match cli.verb {
         None => out::print_stdout(cli::WELCOME).map(|()| 0),
@@ -107,6 +111,20 @@ fn prints_json(command: &CliCommand) -> bool {
         CliCommand::Doctor(args) => args.json,
         _ => false,
     }
+}
+
+/// Masks the reports of the commands that test programs, or that read their runs.
+fn protect_secrets(command: &CliCommand, typed: &[OsString]) {
+    use CliCommand::{Analyze, Check, Debug, Hunt, Learn, Merge, Replay, Simulate, View};
+    match command {
+        Simulate(_) | Hunt(_) => {
+            let words = typed.iter().map(|word| word.to_string_lossy().into_owned());
+            secrets::register_arguments(&Vec::from_iter(words));
+        }
+        Analyze(_) | Check(_) | Debug(_) | Learn(_) | Merge(_) | Replay(_) | View(_) => {}
+        _ => return,
+    }
+    secrets::mask_terminal();
 }
 
 /// Returns whether a command starts and kills the user's programs, which leaves orphans.

@@ -5,6 +5,7 @@ use std::io::Write as _;
 use std::panic::PanicHookInfo;
 
 use squall_terminal::exit::INTERNAL;
+use squall_terminal::secrets::mask;
 
 /// Reports a bug in squall: prints a one-line summary, writes the details to a file and exits with
 /// code 70. A panic in a node is reported as part of its run instead, and a panic while drawing
@@ -19,7 +20,7 @@ pub(crate) fn report_panic(info: &PanicHookInfo<'_>) {
     writeln!(report, "{}", std::backtrace::Backtrace::force_capture()).ok();
     let file = tempfile::Builder::new().prefix("squall-report-").suffix(".txt").tempfile();
     let saved = file.and_then(|file| {
-        std::fs::write(&file, report)?;
+        std::fs::write(&file, &*mask(&report))?;
         Ok(file.keep()?.1)
     });
     let place = match saved {

@@ -7,9 +7,11 @@ use squall_workbench::RunVerdict;
 static IS_IN_COURSE: OnceLock<fn() -> bool> = OnceLock::new();
 
 /// Registers a test for whether the user is taking the course. Learners mistake Maelstrom's closing
-/// lines for failures of the tool, so they get plain ones.
+/// lines for failures of the tool, so they get plain ones. Their sessions and tokens are
+/// not masked.
 pub fn set_course_detector(is_in_course: fn() -> bool) {
     IS_IN_COURSE.get_or_init(|| is_in_course);
+    squall_terminal::secrets::set_course_detector(is_in_course);
 }
 
 pub(crate) fn is_plain() -> bool {

@@ -42,11 +42,10 @@ impl MinimalPlan {
         let result = minimize(plan, checked, effort, stop::flag());
         let it = Self { dir: dir.to_owned(), effort, result };
         if let Ok(needed) = &it.result {
-            manifest::write(dir, MINIMAL_PLAN_FILE, needed.plan.to_json().as_bytes()).map_err(
-                |error| {
-                    Failure::input_output(format!("cannot write {}: {error}", it.path().display()))
-                },
-            )?;
+            let json = squall_workbench::plan_without_secrets(&needed.plan);
+            manifest::write_plan(dir, MINIMAL_PLAN_FILE, &json).map_err(|error| {
+                Failure::input_output(format!("cannot write {}: {error}", it.path().display()))
+            })?;
         }
         Ok(it)
     }

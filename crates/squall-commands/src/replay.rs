@@ -13,7 +13,8 @@ use std::time::Duration;
 
 use squall_workbench::{
     CheckedRun, Difference, MinimizeError, MinimizeOptions, RunVerdict, SavedRunDir, Store,
-    check_run, check_saved_run, has_program, run_with_trace, shim,
+    check_run, check_saved_run, has_program, register_inputs, restore_secrets, run_with_trace,
+    shim,
 };
 use squall_world::{ClockKind, Plan};
 
@@ -40,6 +41,7 @@ use squall_terminal::exit::{DATA, Failure, INTERRUPTED};
 use squall_terminal::out::{
     Painter, escape_for_display, print_stderr, print_stdout, write_paragraph,
 };
+use squall_terminal::secrets::{Masker, MissingSecrets};
 use squall_terminal::stop;
 
 /// Replays a run and compares it with the original, by hash in virtual time and by verdict in real
@@ -162,6 +164,7 @@ fn replay_node(args: &ReplayArgs, plan_file: &Path, dir: Option<&Path>) -> Resul
     if args.bin.is_none() {
         relocate_programs(&mut plan, plan_file, dir.is_some());
     }
+    supply_secrets(&mut plan)?;
     platform::replay_node(&plan, dir, args)
 }
 
@@ -253,8 +256,20 @@ pub(crate) fn prepare_plan(
     if let Some(program) = bin {
         plan.knobs.insert("bin".to_owned(), find_program(program)?.to_string_lossy().into());
     }
+    supply_secrets(&mut plan)?;
     shims::configure_shims(&mut plan, bin.is_some())?;
     Ok(plan)
+}
+
+/// Gives a plan that is about to run the secrets that its file lacks. Their sources may be those of
+/// another checkout, so this follows the relocation.
+fn supply_secrets(plan: &mut Plan) -> Result<(), Failure> {
+    register_inputs(plan);
+    restore_secrets(plan).map_err(missing_secrets_error)
+}
+
+pub(crate) fn missing_secrets_error(missing: MissingSecrets) -> Failure {
+    Failure::environment(format!("cannot replay the plan: {missing}"))
 }
 
 /// Selects the programs of the checkout that contains the plan, and reports the choice.
@@ -610,7 +625,8 @@ fn report_divergence(plan: &Arc<Plan>, dir: Option<&Path>) -> Result<(), Failure
     );
     let trace = dir.and_then(|dir| fs::read_to_string(dir.join("trace.jsonl")).ok());
     let Some(before) = trace else { return Ok(()) };
-    match Difference::between(&before, &run_with_trace(plan)?) {
+    let before = Masker::numbered().json(&before);
+    match Difference::between(&before, &Masker::numbered().json(&run_with_trace(plan)?)) {
         Some(difference) => print_stderr(difference.to_string().trim_end()),
         None => print_stderr("  the saved trace and the new trace are identical"),
     }

@@ -17,6 +17,7 @@ use crate::test::report::{describe_cluster, is_hunted};
 use squall_page::{PollRequest, PollResponse, RunSource, verdict_from_results};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::shell_quote;
+use squall_terminal::secrets::mask_json;
 
 /// A saved run, fully loaded into memory.
 #[derive(Debug)]
@@ -87,7 +88,9 @@ impl LoadedRun {
         let recording = self.failure.as_deref().and_then(record::load);
         let mut about = self.about.clone();
         about["debugger"] = recording.map_or(false.into(), |it| Debugger::new(it).export());
-        self.look(PollRequest::default()).to_json(Some(&about))
+
+        // An older version has saved the run with its secrets.
+        mask_json(&self.look(PollRequest::default()).to_json(Some(&about))).into_owned()
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use squall_debugger::{Debugger, Recording, RecordingError};
 use squall_terminal::out::Painter;
-use squall_terminal::secrets::mask_values_in_json;
+use squall_terminal::secrets::{Masker, mask_json};
 use squall_terminal::stop;
 use squall_view::{EventSequence, StepKind};
 use squall_workbench::manifest;
@@ -39,7 +39,7 @@ const TRAFFIC_CODES: [&str; 5] = [
 pub(crate) fn load(dir: &Path) -> Option<EventSequence> {
     // An older version may have saved it with its secrets.
     let text = fs::read_to_string(dir.join(STORY_FILE)).ok()?;
-    serde_json::from_str(&mask_values_in_json(&text)).ok()
+    serde_json::from_str(&mask_json(&text)).ok()
 }
 
 /// Only a run of simulated servers has this file.
@@ -63,6 +63,12 @@ pub(crate) fn load_sources(dir: &Path) -> Option<serde_json::Value> {
         files.as_object_mut()?.retain(|path, _| {
             story.steps.iter().flat_map(|step| &step.code).any(|line| line.file == *path)
         });
+
+        // An older version has masked fewer constants.
+        for lines in files.as_object_mut()?.values_mut() {
+            let text = Vec::from_iter(lines.as_array()?.iter().filter_map(|line| line.as_str()));
+            *lines = Masker::new().source(&text.join("\n")).lines().collect();
+        }
     }
     Some(nodes)
 }

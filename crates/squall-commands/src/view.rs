@@ -36,6 +36,11 @@ pub fn run(args: &ViewArgs) -> Result<u8, Failure> {
     if let Some(file) = &args.out {
         let (SavedRun::Cluster(location) | SavedRun::Command(location, _)) = &run;
         OutputKind::PAGE.check(file, &input_files(location))?;
+
+        // An older version has saved the secrets of its programs, which the page must not get.
+        if let Ok(plan) = read_plan(&location.plan_file) {
+            squall_workbench::register_inputs(&plan);
+        }
     }
 
     let dir = match run {

@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use squall_clients::traffic::accesses::{self, Access, Boundary};
 use squall_clients::traffic::{Call, Decoder, Message, describe_payload, mask_secrets};
 use squall_machines::{Activity, ActivityKind, Attribution, Owner, SourceLine};
-use squall_terminal::secrets::mask_values_in_json;
+use squall_terminal::secrets::Masker;
 
 use crate::sources::Sources;
 use crate::sqlite::{Databases, describe_commits};
@@ -49,6 +49,7 @@ impl ActivityLog<'_> {
         let mut partial_lines = vec![Vec::new(); self.nodes.len() + 1];
         let mut written = 0;
         let mut sources = Sources::default();
+        let mut masker = Masker::new();
         let databases = Databases::new(&self.list, self.nodes, self.origin_ms);
         let connections = self.number_connections(&all_calls);
         for (index, activity) in self.list.iter().enumerate() {
@@ -84,7 +85,7 @@ impl ActivityLog<'_> {
                 }
                 let text = line.to_string();
                 written += text.len();
-                writeln!(file, "{}", mask_values_in_json(&text))?;
+                writeln!(file, "{}", masker.json(&text))?;
             }
             if is_full {
                 break;

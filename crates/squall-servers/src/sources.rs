@@ -1,30 +1,41 @@
-//! Describes the application's lines for `activity.jsonl`, and saves their files for the page.
+//! Describes the application's lines for `activity.jsonl`, and saves the code around them for the
+//! page. The rest of a file is not saved, since that is where its settings are.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::path::Path;
 use std::{fs, io};
 
 use serde_json::{Value, json};
 use squall_machines::SourceLine;
-use squall_terminal::secrets::{MASK, find_secret_name};
+use squall_terminal::secrets::Masker;
 
 const SOURCES_FILE: &str = "sources.json";
 /// The rest of a longer statement is left out.
 const STATEMENT_CHARS_MAX: usize = 160;
-const QUOTES: [char; 3] = ['"', '\'', '`'];
+/// Of a longer function or class, only this many lines are saved on each side of a line that ran.
+const CONTEXT_LINES_MAX: usize = 30;
+/// The first of the lines that are left out. The others are empty.
+const GAP: &str = "…";
 
-/// The lines of each file without their secrets, by node and path.
+/// The files that have run, by node and path.
 #[derive(Default)]
-pub(crate) struct Sources(BTreeMap<String, BTreeMap<String, Vec<String>>>);
+pub(crate) struct Sources(BTreeMap<String, BTreeMap<String, SourceFile>>);
+
+struct SourceFile {
+    /// All its lines, without their secrets.
+    lines: Vec<String>,
+    /// The indexes of the lines that the activity refers to.
+    used: BTreeSet<usize>,
+}
 
 impl Sources {
     pub(crate) fn describe(&mut self, node: &str, lines: &[SourceLine]) -> Value {
         let files = self.0.entry(node.to_owned()).or_default();
         let describe = |SourceLine { file, line, source, .. }: &SourceLine| {
             let code = source.as_ref().and_then(|source| {
-                let masked = || source.lines().map(mask_constants).collect();
-                let all = files.entry(file.clone()).or_insert_with(masked);
-                all.get(line.checked_sub(1)? as usize..).map(join_statement)
+                let known = files.entry(file.clone()).or_insert_with(|| SourceFile::new(source));
+                known.use_statement(line.checked_sub(1)? as usize)
             });
             json!({ "file": file, "line": line, "code": code.unwrap_or_default(), "effect": "" })
         };
@@ -32,7 +43,54 @@ impl Sources {
     }
 
     pub(crate) fn write(&self, logs: &Path) -> io::Result<()> {
-        fs::write(logs.join(SOURCES_FILE), json!(self.0).to_string())
+        let excerpts = |files: &BTreeMap<String, SourceFile>| {
+            Value::from_iter(files.iter().map(|(path, file)| (path.clone(), file.excerpt())))
+        };
+        let nodes = Value::from_iter(self.0.iter().map(|(node, files)| (node, excerpts(files))));
+        fs::write(logs.join(SOURCES_FILE), nodes.to_string())
+    }
+}
+
+impl SourceFile {
+    fn new(source: &str) -> Self {
+        let lines = Masker::new().source(source).lines().map(str::to_owned).collect();
+        Self { lines, used: BTreeSet::new() }
+    }
+
+    /// Returns the statement at a line's index, unless the file is shorter.
+    fn use_statement(&mut self, index: usize) -> Option<String> {
+        self.lines.get(index)?;
+        self.used.insert(index);
+        Some(join_statement(&self.lines[index..]))
+    }
+
+    /// Returns the code around the used lines. Each line keeps its number.
+    fn excerpt(&self) -> Vec<&str> {
+        let mut excerpt = Vec::new();
+        for block in self.used.iter().map(|index| self.block_around(*index)) {
+            if excerpt.len() < block.start {
+                excerpt.push(GAP);
+                excerpt.resize(block.start, "");
+            }
+            let new = self.lines.get(excerpt.len()..block.end).unwrap_or_default();
+            excerpt.extend(new.iter().map(String::as_str));
+        }
+        if self.lines[excerpt.len()..].iter().any(|line| !line.is_empty()) {
+            excerpt.push(GAP);
+        }
+        excerpt
+    }
+
+    /// Returns the top-level function, class or statement with this line, judging by indentation.
+    fn block_around(&self, index: usize) -> Range<usize> {
+        let is_top_level = |index: &usize| {
+            self.lines[*index]
+                .starts_with(|first: char| !first.is_whitespace() && !")]}".contains(first))
+        };
+        let earliest = index.saturating_sub(CONTEXT_LINES_MAX);
+        let latest = self.lines.len().min(index + 1 + CONTEXT_LINES_MAX);
+        let start = (earliest..=index).rfind(is_top_level).unwrap_or(earliest);
+        start..(index + 1..latest).find(is_top_level).unwrap_or(latest)
     }
 }
 
@@ -54,56 +112,4 @@ fn join_statement(lines: &[String]) -> String {
         }
     }
     text
-}
-
-/// Masks the constants that are assigned to the names of secrets, and logins in URLs and headers.
-fn mask_constants(line: &str) -> String {
-    let mut masked = String::new();
-    let mut rest = line;
-    while let Some(end) = find_secret_name(rest) {
-        masked.push_str(&rest[..end]);
-        rest = &rest[end..];
-        let is_in_string = masked.matches(QUOTES).count() % 2 == 1;
-        if let Some((before, after)) = split_at_constant(rest, is_in_string) {
-            masked.extend([before, MASK]);
-            rest = after;
-        }
-    }
-    masked.push_str(rest);
-
-    let authorities = line.split("://").skip(1).filter_map(|it| it.split(['/', ' ']).next());
-    for (_, password) in authorities.filter_map(|it| it.rsplit_once('@')?.0.split_once(':')) {
-        masked = masked.replace(&format!(":{password}@"), &format!(":{MASK}@"));
-    }
-
-    for scheme in ["Basic ", "Bearer "] {
-        let is_end = |it: char| !it.is_ascii_alphanumeric() && !"+/=._-".contains(it);
-        let values = line.split(scheme).skip(1).filter_map(|it| it.split(is_end).next());
-        for value in values.filter(|it| !it.is_empty() && line.contains(QUOTES)) {
-            masked = masked.replace(&format!("{scheme}{value}"), &format!("{scheme}{MASK}"));
-        }
-    }
-    masked
-}
-
-/// Returns the text around the value that follows a name, as in `= "x"`, `"]: "x"` or `=x`.
-fn split_at_constant(text: &str, is_in_string: bool) -> Option<(&str, &str)> {
-    // A connection string has no inner quotes. A placeholder is not a secret.
-    if let Some(value) = text.strip_prefix('=')
-        && is_in_string
-        && value.starts_with(char::is_alphanumeric)
-    {
-        let end = value.find(|it| QUOTES.contains(&it) || " &;".contains(it));
-        return Some(("=", &value[end.unwrap_or(value.len())..]));
-    }
-
-    // In `"session:" + id`, the quote ends a string.
-    let after_name = if is_in_string { text.strip_prefix(QUOTES)? } else { text };
-    let after_name = after_name.trim_start_matches(": string").trim_start_matches(": str");
-    let value = after_name.trim_start_matches([']', ' ']).strip_prefix([':', '='])?;
-    let value = value.trim_start_matches(['=', ' ']);
-    let quote = value.chars().next().filter(|it| QUOTES.contains(it))?;
-
-    let (before, rest) = text.split_at(text.len() - value.len() + 1);
-    Some((before, &rest[rest.find(quote)?..]))
 }

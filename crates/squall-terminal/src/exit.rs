@@ -53,7 +53,7 @@ pub const INTERRUPTED: u8 = 130;
 impl Failure {
     fn new(code: u8, text: String) -> Self {
         // The message may quote a command or a log.
-        let text = crate::secrets::mask_values(&text).into_owned();
+        let text = crate::secrets::mask_for_terminal(&text).into_owned();
         Self { code, text, cause: Cause::Other, summary: None }
     }
 
@@ -101,7 +101,7 @@ impl Failure {
     /// Sets the version of the message that leaves out details, such as the lines of a log.
     #[must_use]
     pub fn with_summary(self, summary: String) -> Self {
-        Self { summary: Some(crate::secrets::mask_values(&summary).into()), ..self }
+        Self { summary: Some(crate::secrets::mask_for_terminal(&summary).into()), ..self }
     }
 
     /// Returns the cause.

@@ -10,15 +10,16 @@ use crate::exit::Failure;
 pub use crate::pager::{
     print_paged, print_paged_prose, print_report, print_report_in_parts, print_slow_report,
 };
+use crate::secrets::mask_for_terminal;
 use crate::wrap::fit_to_terminal;
 
 /// Prints `text` to stdout. On a terminal, lines that are too long wrap at spaces.
 pub fn print_stdout(text: &str) -> Result<(), Failure> {
-    print_verbatim(&fit_to_terminal(text, std::io::stdout()))
+    print_verbatim(&fit_to_terminal(&mask_for_terminal(text), std::io::stdout()))
 }
 
-/// Prints `text` to stdout without wrapping it, as source code requires. A closed pipe is not an
-/// error, so `squall test … | head` works.
+/// Prints `text` to stdout without wrapping or masking it, as source code requires. A closed pipe
+/// is not an error, so `squall test … | head` works.
 pub fn print_verbatim(text: &str) -> Result<(), Failure> {
     let mut out = std::io::stdout().lock();
     let done = out.write_all(text.as_bytes()).and_then(|()| {
@@ -35,7 +36,7 @@ pub fn print_verbatim(text: &str) -> Result<(), Failure> {
 
 /// Prints a message to stderr. On a terminal, lines that are too long wrap at spaces.
 pub fn print_stderr(text: &str) {
-    let text = crate::secrets::mask_values(text);
+    let text = mask_for_terminal(text);
     let text = fit_to_terminal(&text, std::io::stderr());
     writeln!(std::io::stderr().lock(), "{text}").ok();
 }
@@ -75,7 +76,7 @@ impl StatusLine {
     pub fn set(&mut self, text: &str) {
         if self.is_live {
             let mut err = std::io::stderr().lock();
-            let text = crate::secrets::mask_values(text);
+            let text = mask_for_terminal(text);
             // Disable wrapping, so that a long line is truncated.
             write!(err, "\r\x1b[2K\x1b[?7l{text}\x1b[?7h").and_then(|()| err.flush()).ok();
             self.is_shown = true;

@@ -10,6 +10,7 @@ use terminal_size::{Height, terminal_size_of};
 
 use crate::exit::Failure;
 use crate::out::print_verbatim;
+use crate::secrets::mask_for_terminal;
 use crate::wrap::fit_to_terminal;
 
 /// The default options of `less`: show colors, leave the text on the screen, and name the keys.
@@ -41,7 +42,7 @@ pub fn print_report_in_parts(
     headline: Option<&str>,
     format: &dyn Fn() -> (String, String),
 ) -> Result<(), Failure> {
-    let fit = |text: &str| fit_to_terminal(text, io::stdout()).into_owned();
+    let fit = |text: &str| fit_to_terminal(&mask_for_terminal(text), io::stdout()).into_owned();
     let printed = headline.map(|headline| fit(headline) + "\n").unwrap_or_default();
     if !printed.is_empty() {
         print_verbatim(&printed)?;

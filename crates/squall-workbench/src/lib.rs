@@ -71,6 +71,8 @@ pub use run::{build, run, services, shim, trace_header};
 pub use saved::diagrams::DiagramErrors;
 #[doc(hidden)]
 pub use saved::manifest;
+#[doc(hidden)]
+pub use saved::secrets::{plan_without_secrets, register_inputs, restore_secrets};
 pub use saved::sequence::{
     explain_run, explain_servers, mark_needed_messages, proof_of, summarize_trace,
     write_event_sequence, write_steps,

@@ -11,16 +11,26 @@ fn save_run(shell: &Shell) -> PathBuf {
 }
 
 #[test]
-fn only_a_new_store_is_ignored_by_git() {
+fn git_ignores_the_runs_in_any_store_but_no_file_of_the_user() {
     let shell = Shell::new();
     save_run(&shell);
     assert!(shell.read("store/.gitignore").ends_with("\n*\n"));
 
-    fs::create_dir(shell.path("mine")).unwrap();
-    for store in ["mine", ".", "new/.."] {
-        shell.run(&format!("test echo --time-limit 1 --seed 1 --store {store}")).assert_code(0);
-        assert!(!shell.path(store).join(".gitignore").exists(), "{store}");
+    for dir in ["mine", "ruled"] {
+        fs::create_dir(shell.path(dir)).unwrap();
     }
+    fs::write(shell.path("ruled/.gitignore"), "*.tmp\n").unwrap();
+    for store in ["mine", "ruled", ".", "new/.."] {
+        shell.run(&format!("test echo --time-limit 1 --seed 1 --store {store}")).assert_code(0);
+        assert!(shell.read(&format!("{store}/latest/.gitignore")).ends_with("\n*\n"), "{store}");
+    }
+
+    // Beside the user's files, only squall's own names are listed.
+    let rules = shell.read("mine/.gitignore");
+    assert!(rules.contains("\n/latest\n") && !rules.contains("\n*"), "{rules}");
+    assert_eq!(shell.read("ruled/.gitignore"), "*.tmp\n");
+    assert!(!shell.path(".gitignore").exists());
+    shell.run("clean --keep 0 --store mine").assert_stdout_contains("Removed 1 of 1");
 }
 
 #[test]

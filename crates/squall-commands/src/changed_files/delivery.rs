@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::FileTypeExt;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use squall_servers::{ChangeKind, FileChange};
 use squall_terminal::out::{escape_for_display, print_stderr};
@@ -25,13 +25,13 @@ pub(crate) struct Delivery {
     /// The parts of earlier reports that were removed.
     pub(crate) removed: Vec<String>,
     pub(crate) errors: Vec<String>,
-    /// Whether there is a [`BACKUP_FILE`].
-    pub(crate) has_backup: bool,
+    /// The archive of the real files that were overwritten or removed, if there are any.
+    pub(crate) backup: Option<PathBuf>,
 }
 
 impl Changes {
     /// Applies the chosen changes to the real files. It overwrites a file only after that has been
-    /// saved in `run_dir`, where [`Changes::save`] must have written its archive.
+    /// backed up for `run_dir`, where [`Changes::save`] must have written its archive.
     pub(crate) fn deliver(
         &self,
         is_chosen: &dyn Fn(&FileChange) -> bool,
@@ -115,6 +115,9 @@ impl Delivery {
                 print_stderr(&format!("squall: {author} {verb} {}", list_names(paths)));
             }
         }
+        if let Some(backup) = self.backup.as_ref().filter(|path| !path.ends_with(BACKUP_FILE)) {
+            print_stderr(&format!("squall: the originals are in {}", backup.display()));
+        }
         for error in &self.errors {
             print_stderr(&format!("squall: {}", escape_for_display(error)));
         }
@@ -137,7 +140,7 @@ impl Delivery {
             return;
         }
         match back_up(&changes, run_dir) {
-            Ok(()) => self.has_backup = true,
+            Ok(path) => self.backup = Some(path),
             Err(error) => self.errors.push(format!("cannot write {BACKUP_FILE}: {error}")),
         }
     }
@@ -157,7 +160,7 @@ impl Delivery {
     }
 
     fn transact(&self, set: &[&FileChange], checker: &mut Checker<'_>) -> Result<(), Objection> {
-        if !self.has_backup && set.iter().copied().any(needs_backup) {
+        if self.backup.is_none() && set.iter().copied().any(needs_backup) {
             return Err(Objection::NoBackup);
         }
 

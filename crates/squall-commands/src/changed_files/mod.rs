@@ -7,15 +7,18 @@ mod delivery;
 mod groups;
 mod objection;
 mod open_files;
+mod secrets;
 mod transaction;
 
+use std::borrow::Cow;
 use std::fs::{self, File, Metadata};
-use std::io::{self, BufWriter, Write};
+use std::io::{self, BufWriter, Read, Write};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
 use squall_servers::{ChangeKind, ChangedFiles, FileChange};
 use squall_terminal::out::escape_for_display;
+use squall_terminal::secrets::mask;
 use squall_workbench::manifest::Additions;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
@@ -105,13 +108,15 @@ impl Changes {
             let mut note = "";
             if let Some(copy) = &change.copy {
                 let length = copy.symlink_metadata().map_or(0, |it| it.len());
-                if length <= room && add_to_archive(&mut archive, &change.path, copy).is_ok() {
+                let added = (length <= room).then(|| add_masked(&mut archive, &change.path, copy));
+                if let Some(Ok(remark)) = added {
                     room -= length;
+                    note = remark;
                 } else {
                     note = " (not kept)";
                 }
             }
-            writeln!(list, "{}{note}", escape_for_display(&describe(change)))?;
+            writeln!(list, "{}{note}", escape_for_display(&mask(&describe(change))))?;
         }
 
         archive.finish()?.flush()?;
@@ -187,21 +192,64 @@ fn describe(change: &FileChange) -> String {
     }
 }
 
-fn back_up(changes: &[&FileChange], dir: &Path) -> io::Result<()> {
-    let mut archive = ZipWriter::new(BufWriter::new(File::create(dir.join(BACKUP_FILE))?));
+/// Saves the real files that the changes will replace, and returns the archive's path. It is in the
+/// run's directory, unless a file has a secret.
+fn back_up(changes: &[&FileChange], run_dir: &Path) -> io::Result<PathBuf> {
+    let mut files = Vec::new();
     for change in changes {
-        for file in files_below(&change.original)? {
-            add_to_archive(&mut archive, &file, &file)?;
-        }
+        files.extend(files_below(&change.original)?);
     }
-    archive.finish()?.flush()
+
+    let (file, path) = if files.iter().any(|file| has_secret(file)) {
+        let unknown = || io::Error::other("the files have secrets, and HOME is not set");
+        let dir = secrets::private_backup_dir().ok_or_else(unknown)?;
+        fs::create_dir_all(&dir)?;
+
+        // Only its owner can read such a file.
+        let name = format!("replaced-files-{}-", run_dir.file_name().unwrap_or_default().display());
+        tempfile::Builder::new().prefix(&name).suffix(".zip").tempfile_in(dir)?.keep()?
+    } else {
+        (File::create(run_dir.join(BACKUP_FILE))?, run_dir.join(BACKUP_FILE))
+    };
+
+    let mut archive = ZipWriter::new(BufWriter::new(file));
+    for file in &files {
+        add_to_archive(&mut archive, file, file, None)?;
+    }
+    archive.finish()?.flush()?;
+    Ok(path)
 }
 
-/// Adds the file at `real` under the absolute path `path`. Pipes and sockets are left out.
+fn has_secret(path: &Path) -> bool {
+    let mut bytes = Vec::new();
+    if path.symlink_metadata().is_ok_and(|metadata| metadata.is_file()) {
+        let file = File::open(path);
+        file.and_then(|file| file.take(secrets::SEARCHED_BYTES_MAX).read_to_end(&mut bytes)).ok();
+    }
+    secrets::has_secret(&bytes)
+}
+
+/// Adds a run's version of a file without its secrets, and returns a remark for the list.
+fn add_masked(
+    archive: &mut ZipWriter<BufWriter<File>>,
+    path: &Path,
+    real: &Path,
+) -> io::Result<&'static str> {
+    let bytes = if real.symlink_metadata()?.is_file() { fs::read(real)? } else { Vec::new() };
+    let Some(masked) = secrets::without_secrets(path, &bytes) else {
+        return Ok(" (not kept, because it has a secret)");
+    };
+    add_to_archive(archive, path, real, Some(&masked))?;
+    Ok(if matches!(masked, Cow::Owned(_)) { " (its secrets are masked)" } else { "" })
+}
+
+/// Adds the file at `real` under the absolute path `path`, with other `contents` if those are
+/// given. Pipes and sockets are left out.
 fn add_to_archive(
     archive: &mut ZipWriter<BufWriter<File>>,
     path: &Path,
     real: &Path,
+    contents: Option<&[u8]>,
 ) -> io::Result<()> {
     let name = path.strip_prefix("/").unwrap_or(path).to_string_lossy();
     let metadata = real.symlink_metadata()?;
@@ -216,6 +264,9 @@ fn add_to_archive(
             fs::read_link(real)?.to_string_lossy(),
             SimpleFileOptions::default(),
         )?;
+    } else if let Some(contents) = contents.filter(|_| metadata.is_file()) {
+        archive.start_file(name, options)?;
+        archive.write_all(contents)?;
     } else if metadata.is_file() {
         let mut file = File::open(real)?;
         archive.start_file(name, options)?;

@@ -9,6 +9,7 @@ use squall_terminal::files;
 
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stderr, shell_quote};
+use squall_terminal::secrets::Masker;
 
 use super::flags::{FAILED_CAS_VALUES, NIL_READ_VALUES, THIN_AIR_VALUES, flag_value_name};
 
@@ -75,5 +76,6 @@ pub(super) fn write_counterexample(
     let cannot = |error| Failure::cannot_create(format!("{}: {error}", shell_quote(to)));
     let mut part = core.extract_from(history);
     part.header.check = settings;
-    files::replace(to.as_ref(), jsonl::write(&part).as_ref()).map_err(cannot)
+    let text = jsonl::write(&part);
+    files::replace(to.as_ref(), Masker::for_history().json(&text).as_bytes()).map_err(cannot)
 }

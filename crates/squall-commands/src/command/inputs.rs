@@ -52,6 +52,12 @@ impl Inputs {
         }
     }
 
+    /// Returns the contents of the project's files that the run has read, or was compiled from.
+    pub(super) fn read_own(&self, project: &Project) -> impl Iterator<Item = Vec<u8>> {
+        let sources = self.sources.iter().flat_map(|_| list_sources(project.root()));
+        self.files.read_own(project).chain(sources.flat_map(fs::read))
+    }
+
     pub(super) fn find_changes(&self, directory: &Path) -> ChangedInputs {
         let project = Project::around(directory);
         let is_own = |name: &String| {
@@ -80,13 +86,19 @@ pub(super) fn is_installed(directory: &Path, name: &str, root: &Path) -> bool {
 
 fn hash_sources(root: &Path) -> String {
     let mut hash = 0;
-    for path in list_files(root) {
-        let name = path.file_name().unwrap_or_default().to_string_lossy();
-        if SOURCE_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)) && path.is_file() {
-            hash = mix(hash ^ hash_bytes(&fs::read(path).unwrap_or_default()));
-        }
+    for path in list_sources(root) {
+        hash = mix(hash ^ hash_bytes(&fs::read(path).unwrap_or_default()));
     }
     format!("{hash:016x}")
+}
+
+fn list_sources(root: &Path) -> Vec<PathBuf> {
+    let mut files = list_files(root);
+    files.retain(|path| {
+        let name = path.file_name().unwrap_or_default().to_string_lossy();
+        SOURCE_SUFFIXES.iter().any(|suffix| name.ends_with(suffix)) && path.is_file()
+    });
+    files
 }
 
 /// Lists a project, without hidden directories and the output of builds.

@@ -8,6 +8,7 @@ use serde_json::Value;
 use squall_servers::Environment;
 use squall_servers::command::Schedule;
 use squall_terminal::exit::Failure;
+use squall_terminal::secrets::{self, MissingSecrets};
 
 use super::inputs::Inputs;
 use super::python::PythonHooks;
@@ -53,6 +54,9 @@ impl CommandPlan {
         if directory.to_str().is_none() {
             return Err(Failure::usage("--command needs a directory whose path is UTF-8"));
         }
+        secrets::register_project(&directory);
+        secrets::register_command(command);
+
         let relative = |root| directory.strip_prefix(root).ok().map(Path::to_owned);
         let start_time =
             StartTime::chosen(args.start_time.as_deref())?.unwrap_or_else(StartTime::now);
@@ -94,6 +98,35 @@ impl CommandPlan {
         let found = candidates.into_iter().flatten().find(|dir| dir.is_dir());
         plan.directory = found.unwrap_or(here).canonicalize()?;
         Ok(Some(plan))
+    }
+
+    /// Returns its file, which has a reference in place of each secret, and only those values of
+    /// the user's shell that the run has used.
+    pub(super) fn to_json(&self) -> String {
+        let mut plan = self.clone();
+        let project = Project::around(&self.directory);
+        let files = self.inputs.iter().flat_map(|inputs| inputs.read_own(&project));
+        let mut texts = [self.command.clone().into_bytes()].into_iter().chain(files);
+        plan.environment.record_used_values(&Project::in_place(&self.directory), &mut texts);
+
+        for text in [&mut plan.command].into_iter().chain(&mut plan.ignored_assertions) {
+            *text = secrets::withhold(text);
+        }
+        plan.failure = plan.failure.map(|failure| secrets::mask(&failure).into_owned());
+        format!("{:#}\n", serde_json::json!(plan))
+    }
+
+    /// Replaces the references with their values, from the environment or the project's sources.
+    pub(super) fn restore_secrets(&mut self) -> Result<(), MissingSecrets> {
+        secrets::register_project(&self.directory);
+        let mut missing = MissingSecrets::default();
+        for text in [&mut self.command].into_iter().chain(&mut self.ignored_assertions) {
+            *text = secrets::restore(text, &mut missing);
+        }
+
+        // The plan of an older version has its secrets themselves.
+        secrets::register_command(&self.command);
+        missing.into_result()
     }
 
     /// Adds the new variables of this process, such as a log level. Returns all that differ.

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
-use squall_terminal::stop;
+use squall_terminal::{secrets, stop};
 use squall_workbench::RunVerdict;
 use squall_workbench::command_hunt::{CommandHunt, Executor, TestRun};
 
@@ -14,7 +14,7 @@ use super::report::{Report, Verb};
 use super::runner::{Details, Runner, check_environment};
 use super::{CommandPlan, time_of_day, without_real_time};
 use crate::cli::ReplayArgs;
-use crate::replay::list_names;
+use crate::replay::{list_names, missing_secrets_error};
 use crate::start_time::StartTime;
 
 /// The time limit for the search around a saved schedule.
@@ -36,6 +36,7 @@ pub(crate) fn replay(saved: &CommandPlan, args: &ReplayArgs) -> Result<u8, Failu
     }
 
     let mut saved = saved.clone();
+    saved.restore_secrets().map_err(missing_secrets_error)?;
     if let Some(text) = &args.start_time {
         saved.start_time = Some(StartTime::from_flag(text)?);
     }
@@ -134,7 +135,9 @@ fn is_identical(run: &TestRun, saved: &CommandPlan) -> bool {
 
 /// Another version of squall may have described the identical run in other words.
 fn fails_alike(run: &TestRun, saved: &CommandPlan) -> bool {
-    run.failure == saved.failure || saved.hash.is_some() && is_identical(run, saved)
+    let [now, before] =
+        [&run.failure, &saved.failure].map(|text| text.as_deref().map(secrets::mask));
+    now == before || saved.hash.is_some() && is_identical(run, saved)
 }
 
 /// An edit, even a print statement, can move the steps that the saved delays refer to.

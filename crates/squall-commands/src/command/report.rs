@@ -23,7 +23,7 @@ use super::runner::{Details, Runner};
 use super::saved::{self, OUTPUT_FILE};
 use super::suite::Suite;
 use super::{CommandPlan, WORKLOAD};
-use crate::changed_files::{BACKUP_FILE, CHANGE_LIST_FILE, Changes, Delivery};
+use crate::changed_files::{CHANGE_LIST_FILE, Changes, Delivery};
 use crate::ending::{self, Offer, ReportText, RunNaming};
 use crate::envelope::{CaseResult, Envelope, exit_code};
 use crate::hunt::not_varied::NotVaried;
@@ -388,7 +388,7 @@ impl Report {
         self.write_rows(&mut out);
         if let Some(dir) = dir {
             self.suite.write_rows(self.tally.runs, dir, &mut out);
-            self.write_files(dir, &mut out);
+            self.write_files(&mut out);
         }
         out.push('\n');
         let ending = self.format_ending(dir, naming);
@@ -476,16 +476,15 @@ impl Report {
         }
     }
 
-    fn write_files(&self, dir: &Path, out: &mut String) {
-        let quoted = shell_quote(&dir.to_string_lossy()).into_owned();
+    fn write_files(&self, out: &mut String) {
         if !self.delivery.files.is_empty() {
             write_row("wrote", &list_names(&self.delivery.files), out);
         }
         if !self.delivery.removed.is_empty() {
             write_row("removed", &list_names(&self.delivery.removed), out);
         }
-        if self.delivery.has_backup {
-            write_command_row("originals", &format!("{quoted}/{BACKUP_FILE}"), out);
+        if let Some(backup) = &self.delivery.backup {
+            write_command_row("originals", &shell_quote(&backup.to_string_lossy()), out);
         }
         if !self.private_changes.is_empty() {
             let names = list_names(&self.private_changes);

@@ -11,6 +11,7 @@ use squall_servers::SdkRecords;
 use squall_servers::command::CommandRun;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stdout, shell_quote};
+use squall_terminal::secrets::{mask, register_command, register_project};
 use squall_workbench::command_hunt::TestRun;
 use squall_workbench::manifest::Additions;
 use squall_workbench::{RunVerdict, SavedRunDir};
@@ -40,7 +41,7 @@ pub(crate) struct SavedCommand {
 pub(super) fn write(dir: &SavedRunDir, report: &Report, run: &TestRun) -> std::io::Result<()> {
     let additions = Additions::to(&dir.path);
     additions.write(OUTPUT_FILE, &Details::of(run).result.output)?;
-    additions.write("plan.json", format!("{:#}\n", json!(report.plan)).as_bytes())?;
+    additions.write_plan("plan.json", &report.plan.to_json())?;
     write_results(&dir.path, report)
 }
 
@@ -134,7 +135,11 @@ impl SavedCommand {
             border: 1px solid var(--line); border-radius: 8px; font-size: 0.85rem; } \
             h2 { margin-top: 1.5rem; }";
 
-        let command = &self.report.plan.command;
+        // An older version has saved these texts with their secrets.
+        register_project(&self.report.plan.directory);
+        register_command(&self.report.plan.command);
+        let command = mask(&self.report.plan.command);
+        let output = mask(&self.output);
         let report = self.report.to_text(Some(&self.dir), RunNaming::Path).into_string();
         let page = html! {
             (DOCTYPE)
@@ -151,9 +156,9 @@ impl SavedCommand {
                 body {
                     header { span.brand { "squall" } h1 { (command) } }
                     main {
-                        pre { (strip_colors(&report)) }
+                        pre { (mask(&strip_colors(&report))) }
                         h2 { "Output" }
-                        pre { (if self.output.is_empty() { "(none)" } else { &self.output }) }
+                        pre { (if output.is_empty() { "(none)" } else { &output }) }
                     }
                 }
             }

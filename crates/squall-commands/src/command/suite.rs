@@ -74,8 +74,7 @@ impl Suite {
         for test in &mut self.tests {
             test.plan.take_if(|_| names(saved).contains(&test.name));
             if let Some(index) = test.plan {
-                let plan = format!("{:#}\n", json!(self.plans[index]));
-                manifest::write(dir, &plan_name(index), plan.as_bytes())?;
+                manifest::write_plan(dir, &plan_name(index), &self.plans[index].to_json())?;
             }
         }
         Ok(())

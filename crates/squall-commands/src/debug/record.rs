@@ -10,6 +10,7 @@ use serde_json::json;
 use squall_debugger::{Capture, Print, Recording, RecordingError};
 use squall_history::trace::Line;
 use squall_terminal::out::label_interactive_clients;
+use squall_terminal::secrets::Masker;
 use squall_terminal::threads;
 use squall_workbench::manifest;
 use squall_workbench::{
@@ -56,7 +57,9 @@ pub(crate) fn check_plan(plan: &Plan) -> Result<(), RecordingError> {
 }
 
 pub(crate) fn load(dir: &Path) -> Option<Recording> {
-    Recording::parse(&fs::read(dir.join(RECORDING_FILE)).ok()?).ok()
+    // An older version has masked fewer secrets, and a story may cut one short.
+    let json = fs::read_to_string(dir.join(RECORDING_FILE)).ok()?;
+    Recording::parse(Masker::numbered().json(&json).as_bytes()).ok()
 }
 
 /// Returns the recording of the run in `dir`, and saves it there if it is new.

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use serde_json::{Value, json};
 use squall_history::Kind;
 use squall_terminal::out::{escape_for_display, pluralize, shell_quote};
-use squall_terminal::secrets::mask_values;
+use squall_terminal::secrets;
 use squall_workbench::CheckedRun;
 use squall_workbench::server_hunt::OneAtATime;
 use squall_world::real::REJECTED_WRITES;
@@ -67,7 +67,7 @@ impl FailedTrial {
         }
 
         let requests = events().filter(|event| event.kind == Kind::Invoke).count() as u64;
-        let mask = |(node, line): (String, String)| (node, mask_values(&line).into_owned());
+        let mask = |(node, line): (String, String)| (node, secrets::mask(&line).into_owned());
         Self {
             dir,
             requests,

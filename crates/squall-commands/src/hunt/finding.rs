@@ -9,11 +9,12 @@ use serde::{Deserialize, Serialize};
 use squall_history::Kind;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::pluralize;
+use squall_terminal::secrets::mask;
 use squall_terminal::stop;
 use squall_view::EventSequence;
 use squall_workbench::hunt::{Caveat, Hunt, HuntFinding, fault_counts, find_caveats};
-use squall_workbench::manifest;
 use squall_workbench::{CheckedRun, RunVerdict, SavedRunDir, Store, check_saved_run};
+use squall_workbench::{manifest, plan_without_secrets, restore_secrets};
 use squall_world::Plan;
 
 use super::request::HuntRequest;
@@ -184,7 +185,9 @@ pub(crate) fn shrink_and_save(
         faults: fault_counts(finding.plan()),
     });
     if original.is_some() {
-        write_file(&saved.path, ORIGINAL_PLAN_FILE, &finding.plan().to_json())?;
+        let json = plan_without_secrets(finding.plan());
+        manifest::write_plan(&saved.path, ORIGINAL_PLAN_FILE, &json)
+            .map_err(|error| write_error(&saved.path.join(ORIGINAL_PLAN_FILE), &error))?;
     }
     let shrinking = Shrinking { original, is_cut_short, repeats: None };
     record_finding_with(request, (saved.path, plan, checked), origin, shrinking)
@@ -241,9 +244,12 @@ pub(crate) fn record_finding_with(
 }
 
 fn write_file(dir: &Path, name: &str, text: &str) -> Result<(), Failure> {
-    let path = dir.join(name);
     manifest::write(dir, name, text.as_bytes())
-        .map_err(|error| Failure::input_output(format!("cannot write {}: {error}", path.display())))
+        .map_err(|error| write_error(&dir.join(name), &error))
+}
+
+fn write_error(path: &Path, error: &std::io::Error) -> Failure {
+    Failure::input_output(format!("cannot write {}: {error}", path.display()))
 }
 
 /// Returns the directories and plans of the latest findings about the same subject, newest first.
@@ -256,8 +262,9 @@ pub(crate) fn list_saved_findings(request: &HuntRequest) -> Vec<(String, Plan)> 
     let (subject, mut found) = (request.describe_system_under_test(), Vec::<(String, Plan)>::new());
     for dir in dirs.iter().rev() {
         if found.len() < SAVED_FINDINGS_MAX
-            && FindingMetadata::read(dir).is_some_and(|it| it.subject == subject)
-            && let Ok(plan) = crate::replay::read_plan(&dir.join("plan.json"))
+            && FindingMetadata::read(dir).is_some_and(|it| mask(&it.subject) == mask(&subject))
+            && let Ok(mut plan) = crate::replay::read_plan(&dir.join("plan.json"))
+            && restore_secrets(&mut plan).is_ok()
             && plan.clock == squall_world::ClockKind::Virtual
             && found.iter().all(|(_, known)| *known != plan)
         {

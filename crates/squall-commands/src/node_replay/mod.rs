@@ -19,6 +19,7 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::{
     Painter, escape_for_display, print_stderr, print_stdout, print_verbatim, shell_quote,
 };
+use squall_terminal::secrets::{MissingSecrets, restore_in_json};
 use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::{RunVerdict, has_program};
 use squall_world::Plan;
@@ -207,5 +208,12 @@ fn read_input(dir: &Path, node: &str) -> Result<Vec<String>, Failure> {
             shell_quote(&plan.to_string_lossy())
         ))
     })?;
-    Ok(String::from_utf8_lossy(&bytes).lines().map(str::to_owned).collect())
+
+    // A secret that the nodes have generated is lost, but equal references are still equal values.
+    let mut missing = MissingSecrets::default();
+    let input = restore_in_json(&String::from_utf8_lossy(&bytes), &mut missing);
+    if let Err(missing) = missing.into_result() {
+        print_stderr(&format!("squall: {node} may behave differently: {missing}"));
+    }
+    Ok(input.lines().map(str::to_owned).collect())
 }

@@ -5,6 +5,7 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 
 use squall_history::trace::Header;
+use squall_workbench::restore_secrets;
 use squall_world::Plan;
 
 use super::{read_plan, relocate};
@@ -47,6 +48,7 @@ impl PreviousRun {
         // The paths of another checkout do not count as a change of the plan.
         if run.plan.is_some()
             && let Ok(mut saved) = read_plan(file)
+            && restore_secrets(&mut saved).is_ok()
             && !run.has_plan_changed(&saved)
             && !relocate::relocate_plan_paths(&mut saved, file, true).is_empty()
             && saved == *plan

@@ -12,6 +12,7 @@ use squall_history::strip_colors;
 use squall_terminal::exit::Failure;
 use squall_terminal::files::{self, OutputKind};
 use squall_terminal::out::{escape_for_display, print_stderr, shell_quote};
+use squall_terminal::secrets::mask;
 use squall_terminal::stop;
 use squall_workbench::{CheckedRun, RunVerdict};
 use squall_world::Plan;
@@ -188,7 +189,7 @@ impl JunitReport {
 
     fn case_name(&self, index: usize) -> String {
         if let Some(test) = &self.cases[index].test {
-            return escape_for_display(test).replace('\n', " ");
+            return escape_for_display(&mask(test)).replace('\n', " ");
         }
         match self.stable_name {
             None => format!("seed 0x{:x}", self.cases[index].seed),
@@ -312,13 +313,12 @@ impl TestCase {
         }
         let Some(kind) = outcome.element_name() else { return element.write_empty().map(drop) };
         let verdict = self.verdict.as_str();
-        let why = self.reason.as_deref().unwrap_or(verdict).replace('\n', " ");
+        let why = mask(self.reason.as_deref().unwrap_or(verdict)).replace('\n', " ");
+        let details = mask(&strip_colors(&self.details)).into_owned();
         element.write_inner_content(|xml| {
             xml.create_element(kind)
                 .with_attributes([("type", verdict), ("message", &escape_for_display(&why))])
-                .write_text_content(BytesText::new(&escape_for_display(&strip_colors(
-                    &self.details,
-                ))))?;
+                .write_text_content(BytesText::new(&escape_for_display(&details)))?;
             Ok(())
         })?;
         Ok(())

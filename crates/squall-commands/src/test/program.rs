@@ -14,6 +14,7 @@ use super::command_line::CommandLine;
 use crate::platform;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::shell_quote;
+use squall_terminal::secrets::register_project;
 
 /// Finds a program by path, or by name in PATH; `squall` means this executable. Go source counts
 /// as a program, and so does a directory with one starter script. Symlinks are not resolved,
@@ -39,6 +40,7 @@ pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
         let source = if source.ends_with("..") { source.canonicalize()? } else { source };
         let source: PathBuf = source.components().collect();
         shim::invalidate_builds(&source);
+        register_project(&source);
         return Ok(source);
     }
     let script = find_starter_script(path);
@@ -58,6 +60,7 @@ pub(crate) fn find_program(name: &str) -> Result<PathBuf, Failure> {
             .unwrap_or_else(|| format!("SQ09 --bin: {}{hint}; try: {}", why.what, why.help));
         Failure::environment(text)
     })?;
+    register_project(path);
     Ok(std::path::absolute(path)?)
 }
 

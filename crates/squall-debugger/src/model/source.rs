@@ -3,6 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 use squall_collections::SortedMap;
+use squall_terminal::secrets::MASK;
 
 use super::flows::{Expression, Flow, Site};
 
@@ -86,6 +87,15 @@ impl Source {
         }
         source.find_guards();
         Some(source)
+    }
+
+    /// Returns whether two files are equal, apart from the lines that have a mask in either. Which
+    /// secrets are known, and their numbers, depend on the process that has made a recording.
+    pub(crate) fn has_same_code(&self, other: &Self) -> bool {
+        let mut pairs = self.text.lines().zip(other.text.lines());
+        self.text.lines().count() == other.text.lines().count()
+            && pairs
+                .all(|(own, others)| own == others || own.contains(MASK) || others.contains(MASK))
     }
 
     /// A statement depends on the condition around it, and on the last earlier one that can leave

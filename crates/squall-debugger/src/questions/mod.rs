@@ -155,12 +155,23 @@ impl Debugger {
                 self.parse_field(&wrong.variable.value).map(|field| self.why_field(&field));
             (wrong.variable.value, json!(answer))
         };
-        json!({
+        let mut answers = json!({
             "why": self.wrong_values().into_iter().map(explain).collect::<Map<_, _>>(),
-            "open": self.overview(),
             "step": by_step(&|step| json!(self.detail(step))),
             "variables": by_step(&|step| json!(self.scopes_after(step, None))),
-        })
+        });
+
+        // The page is meant to be shared, so it gets only the files that its answers refer to.
+        let mut overview = self.overview();
+        let mut files = overview["files"].take();
+        let mentions = format!("{overview}{answers}");
+        let is_shown = |file: &Value| mentions.contains(&file["path"].to_string());
+        if let Some(files) = files.as_array_mut().filter(|files| files.iter().any(is_shown)) {
+            files.retain(is_shown);
+        }
+        overview["files"] = files;
+        answers["open"] = overview;
+        answers
     }
 
     /// Returns the variables after a line, or else after all that a step stands for.
@@ -222,7 +233,8 @@ impl Debugger {
         // Both recordings end at the failure, but a limited one may begin at another step.
         let mut pairs = self.model.executions.iter().rev().zip(replayed.executions.iter().rev());
         let mut sources = self.model.sources.iter().zip(&replayed.sources);
-        if sources.any(|(a, b)| a.text != b.text) || pairs.any(|(a, b)| a.statement != b.statement)
+        if sources.any(|(a, b)| !a.has_same_code(b))
+            || pairs.any(|(a, b)| a.statement != b.statement)
         {
             return Err(changed());
         }

@@ -178,7 +178,7 @@ impl Recording {
     /// Makes a recording with events fit to be saved.
     fn finish(mut self, bytes_max: usize, notice: Option<String>) -> Self {
         // The step that reveals a value as a secret may be dropped.
-        let secrets = secrets::Secrets::find(&self, &Self::inherited_variables());
+        let mut secrets = secrets::Secrets::find(&self, &Self::inherited_variables());
         compaction::keep_last_steps(&mut self, bytes_max);
         let notices: Vec<_> = notice.into_iter().chain(self.notice).collect();
         self.notice = (!notices.is_empty()).then(|| notices.join(" "));

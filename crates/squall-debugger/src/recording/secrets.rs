@@ -1,27 +1,30 @@
-//! Masks the secrets in a recording.
+//! Finds the secrets in a recording, and passes its texts through the masker.
 //!
 //! A string is a secret if it is ever stored under a name that suggests one. It is then masked
 //! wherever it occurs, because programs copy their values. Each secret has its own mask, so equal
 //! values remain equal.
 
+use std::borrow::Cow;
+
 use serde_json::Value;
 use serde_json::value::to_raw_value;
-use squall_collections::{SortedMap, SortedSet, sort};
-use squall_terminal::secrets::{MASK, find_secret_name};
+use squall_collections::{SortedMap, SortedSet};
+use squall_terminal::secrets::Masker;
 
 use super::Recording;
 
 /// A shorter string is a name or an id.
 const SECRET_BYTES_MIN: usize = 4;
-/// A secret of this length is also masked within other strings.
-const EMBEDDED_BYTES_MIN: usize = 6;
-/// Only the first secrets are, which include the configured ones. Later ones must match in full.
-const EMBEDDED_SECRETS_MAX: usize = 256;
+/// A shorter variable of the environment is a setting.
+const VARIABLE_BYTES_MIN: usize = 6;
+/// A shorter string has no room for a key, or for a name and its value.
+const KEY_BYTES_MIN: usize = 10;
+/// A longer key of an object is data, rather than the name of a field.
+const FIELD_BYTES_MAX: usize = 12;
 
 #[derive(Default)]
 pub(super) struct Secrets {
-    masks: SortedMap<String, String>,
-    embedded: Vec<String>,
+    masker: Masker,
     /// Whether each name suggests a secret. A recording repeats a few names very often.
     names: SortedMap<String, bool>,
     /// The words of clients' messages, which squall has made up.
@@ -34,7 +37,7 @@ pub(super) struct Secrets {
 
 impl Secrets {
     pub(super) fn find(recording: &Recording, environment: &[(String, String)]) -> Self {
-        let mut secrets = Self::default();
+        let mut secrets = Self { masker: Masker::numbered(), ..Self::default() };
         for input in recording.steps.iter().filter_map(|step| step.input.as_ref()) {
             secrets.public.extend([input.peer.clone(), input.name.clone()]);
             if input.client.is_some() {
@@ -44,7 +47,7 @@ impl Secrets {
 
         // A desktop has many variables about its session, whose values are paths or plain words.
         for (name, value) in environment {
-            let is_plain = value.starts_with('/') || value.len() < EMBEDDED_BYTES_MIN;
+            let is_plain = value.starts_with('/') || value.len() < VARIABLE_BYTES_MIN;
             if !is_plain && !name.starts_with("XDG_") {
                 secrets.add_entry(None, &name.as_str().into(), &value.as_str().into());
             }
@@ -61,35 +64,30 @@ impl Secrets {
                 secrets.add(&text);
             }
         }
-
-        // One secret may contain another.
-        sort::by_key(&mut secrets.embedded, |secret| std::cmp::Reverse(secret.len()));
         secrets
     }
 
-    pub(super) fn mask(&self, recording: &mut Recording) {
-        if self.masks.is_empty() {
-            return;
-        }
-
-        recording.headline = self.mask_text(&recording.headline);
+    pub(super) fn mask(&mut self, recording: &mut Recording) {
+        self.mask_text(&mut recording.headline);
         for step in &mut recording.steps {
-            for batch in step.batches.iter_mut().filter(|batch| self.may_occur_in(batch.get())) {
-                let mut events = serde_json::from_str(batch.get()).unwrap_or_default();
-                self.mask_events(&mut events);
-                *batch = to_raw_value(&events).expect("it is JSON");
+            for batch in &mut step.batches {
+                if self.may_occur_in(batch.get()) {
+                    let mut events = serde_json::from_str(batch.get()).unwrap_or_default();
+                    self.mask_events(&mut events);
+                    *batch = to_raw_value(&events).expect("it is JSON");
+                }
             }
             for message in step.input.iter_mut().chain(&mut step.sent) {
                 if message.wire.is_some() {
-                    message.name = self.mask_text(&message.name);
+                    self.mask_text(&mut message.name);
                 }
                 let mut body = message.parse_body();
                 if self.mask_value(&mut body) {
                     message.body = body.to_string();
                 }
             }
-            for text in step.logs.iter_mut().chain([&mut step.text]) {
-                *text = self.mask_text(text);
+            for text in step.logs.iter_mut().chain([&mut step.text]).chain(&mut step.note) {
+                self.mask_text(text);
             }
         }
     }
@@ -122,43 +120,35 @@ impl Secrets {
 
     /// Adds the constants of a source file, as in `password = "…"`, which may never be recorded.
     fn add_literals(&mut self, source: &str) {
-        for line in source.lines() {
-            self.add_logins(line);
-            line.split(['"', '\''])
-                .skip(1)
-                .step_by(2)
-                .for_each(|literal| self.add_settings(literal));
-
-            let Some(end) = find_secret_name(line) else { continue };
-            // In `a, token = "x", y`, the first value belongs to another name.
-            if line[..end].contains(',') && !line[..end].contains('(') {
-                continue;
-            }
-            let rest = line[end..].trim_start().trim_start_matches(':');
-            let Some(value) = rest.strip_prefix('=').map(str::trim_start) else { continue };
-            if let Some(quote) = value.chars().next().filter(|first| "\"'`".contains(*first)) {
-                self.add(value[1..].split(quote).next().unwrap_or_default());
-            }
+        for secret in self.masker.find_in_source(source) {
+            self.add(secret);
         }
     }
 
     fn add_entry(&mut self, process: Option<usize>, key: &Value, value: &Value) {
-        if let Some(text) = text_of(value) {
-            self.add_logins(text);
-            self.add_settings(text);
-            if text.len() >= SECRET_BYTES_MIN && self.is_secret_name(key) {
-                self.add(text);
+        let Some(text) = text_of(value) else {
+            if let Some(id) = value[0].as_u64()
+                && self.is_secret_name(key)
+            {
+                self.collections.insert((process, id));
             }
-        } else if let Some(id) = value[0].as_u64()
-            && self.is_secret_name(key)
-        {
-            self.collections.insert((process, id));
+            return;
+        };
+
+        if text.len() >= SECRET_BYTES_MIN && self.is_secret_name(key) {
+            self.add(text);
+        } else if text.len() >= KEY_BYTES_MIN {
+            // A URL or a connection string has a password within it.
+            let is_key = key.as_str().is_some_and(|name| self.masker.is_key(name, text));
+            for secret in if is_key { vec![text] } else { self.masker.find(text) } {
+                self.add(secret);
+            }
         }
     }
 
     fn is_secret_name(&mut self, key: &Value) -> bool {
         let Some(name) = key.as_str() else { return false };
-        *self.names.entry(name.to_owned()).or_insert_with(|| find_secret_name(name).is_some())
+        *self.names.entry(name.to_owned()).or_insert_with(|| self.masker.is_secret_name(name))
     }
 
     fn add_content(&mut self, process: Option<usize>, id: &Value, value: &Value) {
@@ -169,61 +159,18 @@ impl Secrets {
         }
     }
 
-    /// Adds the secrets of a connection string or a query, as in `user=app password=…`.
-    fn add_settings(&mut self, text: &str) {
-        if !text.contains('=') {
-            return;
-        }
-        for (name, value) in
-            text.split([' ', ';', '&', '\n']).filter_map(|pair| pair.split_once('='))
-        {
-            let value =
-                value.split(['"', '\'', ',']).find(|part| !part.is_empty()).unwrap_or_default();
-            let is_placeholder = value.starts_with(['{', '$', '%']);
-            if find_secret_name(name) == Some(name.len())
-                && !is_placeholder
-                && value.parse::<u64>().is_err()
-            {
-                self.add(value);
-            }
-        }
-    }
-
-    /// Adds the passwords in URLs.
-    fn add_logins(&mut self, text: &str) {
-        for rest in text.split("://").skip(1) {
-            let authority = rest.split(['/', ' ']).next().unwrap_or_default();
-            if let Some((login, _)) = authority.rsplit_once('@') {
-                self.add(login);
-                self.add(login.split_once(':').map_or(login, |(_, password)| password));
-            }
-        }
-    }
-
     fn add(&mut self, secret: &str) {
-        if secret.len() < SECRET_BYTES_MIN
-            || self.public.contains(secret)
-            || self.masks.contains_key(secret)
-        {
-            return;
-        }
-
-        self.masks.insert(secret.to_owned(), format!("{MASK}{}", self.masks.len() + 1));
-        if self.embedded.len() < EMBEDDED_SECRETS_MAX {
-            self.embedded.push(secret.to_owned());
+        if !self.public.contains(secret) {
+            self.masker.add(secret);
         }
     }
 
-    /// JSON may spell a secret in several ways, unless it has only plain characters.
+    /// JSON may spell a secret in several ways, unless it has no escapes.
     fn may_occur_in(&self, json: &str) -> bool {
-        let is_plain = |text: &str| {
-            text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.:".contains(&byte))
-        };
-        self.masks.len() > self.embedded.len()
-            || self.embedded.iter().any(|secret| !is_plain(secret) || json.contains(secret))
+        json.contains('\\') || !self.masker.find(json).is_empty()
     }
 
-    fn mask_events(&self, events: &mut Value) {
+    fn mask_events(&mut self, events: &mut Value) {
         for event in events.as_array_mut().into_iter().flatten() {
             let first_value = match event[0].as_str() {
                 Some("snapshot") => {
@@ -246,8 +193,8 @@ impl Secrets {
     }
 
     /// Masks a line of input like the body of its message. JSON has many ways to spell a secret, so
-    /// a line that the recorder has cut is dropped if it may contain one.
-    fn mask_line(&self, line: &mut Value) {
+    /// a line that the recorder has cut is dropped if it contains one.
+    fn mask_line(&mut self, line: &mut Value) {
         let text = line.as_str().unwrap_or_default();
         match serde_json::from_str::<Value>(text) {
             Ok(mut envelope) => {
@@ -255,42 +202,39 @@ impl Secrets {
                     *line = envelope.to_string().into();
                 }
             }
-            Err(_) if self.may_occur_in(text) => *line = "…".into(),
+            Err(_) if !self.masker.find(text).is_empty() => *line = "…".into(),
             Err(_) => {}
         }
     }
 
     /// Returns whether the value has changed.
-    fn mask_value(&self, value: &mut Value) -> bool {
-        let mask_next = |has_changed, item| self.mask_value(item) | has_changed;
+    fn mask_value(&mut self, value: &mut Value) -> bool {
+        let mut has_changed = false;
         match value {
-            Value::String(text) => {
-                let masked = self.mask_text(text);
-                std::mem::replace(text, masked) != *text
+            Value::String(text) => has_changed = self.mask_text(text),
+            Value::Array(items) => {
+                for item in items {
+                    has_changed |= self.mask_value(item);
+                }
             }
-            Value::Array(items) => items.iter_mut().fold(false, mask_next),
-            Value::Object(fields) => fields.values_mut().fold(false, mask_next),
-            _ => false,
+            Value::Object(fields) => {
+                for (mut key, mut field) in std::mem::take(fields) {
+                    // The keys of a source's description are short words, which must stay.
+                    has_changed |= key.len() > FIELD_BYTES_MAX && self.mask_text(&mut key);
+                    has_changed |= self.mask_value(&mut field);
+                    fields.insert(key, field);
+                }
+            }
+            _ => {}
         }
+        has_changed
     }
 
-    fn mask_text(&self, text: &str) -> String {
-        if let Some(mask) = self.masks.get(text) {
-            return mask.clone();
-        }
-
-        let mut masked = text.to_owned();
-        for secret in self.embedded.iter().filter(|secret| text.contains(*secret)) {
-            // The lines of a source file must keep their numbers.
-            let mask = self.masks[secret].clone() + &"\n".repeat(secret.matches('\n').count());
-            let quotes: &[&str] =
-                if secret.len() < EMBEDDED_BYTES_MIN { &["\"", "'"] } else { &[""] };
-            for quote in quotes {
-                masked = masked
-                    .replace(&[quote, &**secret, quote].concat(), &[quote, &*mask, quote].concat());
-            }
-        }
-        masked
+    /// Returns whether the text has changed.
+    fn mask_text(&mut self, text: &mut String) -> bool {
+        let Cow::Owned(masked) = self.masker.text(text) else { return false };
+        *text = masked;
+        true
     }
 }
 

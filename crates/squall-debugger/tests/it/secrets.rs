@@ -1,5 +1,7 @@
 //! Masking of secrets in saved recordings.
 
+use std::cell::Cell;
+
 use serde_json::json;
 use squall_debugger::Capture;
 
@@ -35,4 +37,28 @@ fn a_secret_is_masked_in_every_copy_but_a_fencing_token_is_not() {
             assert!(saved.contains(public), "{public} is not in {saved}");
         }
     }
+}
+
+#[test]
+fn a_variable_named_session_or_token_is_shown_in_a_lesson() {
+    thread_local! {
+        static IS_IN_COURSE: Cell<bool> = const { Cell::new(false) };
+    }
+    squall_terminal::secrets::set_course_detector(|| IS_IN_COURSE.get());
+
+    let mut events = start_events();
+    events.extend([
+        json!(["new", 2, "map", "", ["reply", "-ERR unknown command"]]),
+        json!(["set", 1, 1, "session", [2]]),
+        json!(["set", 1, 1, "token", "5f2b8c1e9d4a4b6f8e2a"]),
+        json!(["set", 1, 1, "api_token", "of-a-provider"]),
+    ]);
+    for is_in_course in [false, true] {
+        IS_IN_COURSE.set(is_in_course);
+        let saved = record(Capture::new(u64::MAX), &events, 2).to_json();
+        assert_eq!(saved.contains("-ERR unknown command"), is_in_course, "{saved}");
+        assert_eq!(saved.contains("5f2b8c1e9d4a4b6f8e2a"), is_in_course, "{saved}");
+        assert!(!saved.contains("of-a-provider"), "{saved}");
+    }
+    IS_IN_COURSE.set(false);
 }

@@ -8,6 +8,7 @@ use quick_xml::events::BytesText;
 use squall_terminal::exit::Failure;
 use squall_terminal::files::{self, OutputKind};
 use squall_terminal::out::{COLUMNS, Painter, escape_for_display, print_stderr, write_paragraph};
+use squall_terminal::secrets::mask;
 use squall_terminal::stop;
 
 use super::checking::Grade;
@@ -158,7 +159,7 @@ fn write_csv(file: &mut Vec<u8>, grades: &[Row<'_>], seed: u64) -> io::Result<()
             &grade.stars.to_string(),
             if grade.is_complete() { "yes" } else { "no" },
             &grade.result,
-            &escape_spreadsheet_cell(&grade.reason),
+            &escape_spreadsheet_cell(&mask(&grade.reason)),
             &format!("{seed:#x}"),
             &grade.skipped,
             &grade.full_stars.to_string(),
@@ -228,7 +229,7 @@ fn write_test_outcome(xml: &mut Writer<&mut Vec<u8>>, grade: &Grade) -> io::Resu
         format!("skipped: {}; provisional stars: {provisional} of {}", grade.skipped, grade.stars);
 
     if !grade.is_complete() {
-        let reason = escape_for_display(&grade.reason);
+        let reason = escape_for_display(&mask(&grade.reason)).into_owned();
         let attributes = [("type", &*grade.result), ("message", &reason)];
         xml.create_element("failure").with_attributes(attributes).write_empty()?;
     } else if grade.is_provisionally_complete() {

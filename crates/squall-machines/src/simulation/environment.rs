@@ -17,8 +17,8 @@ use crate::{LaunchSpec, SimulatedService};
 /// their lengths can move a program's objects, and so change the order of its hash tables.
 const VOLATILE_VARIABLES: [&str; 9] =
     ["_", "PWD", "OLDPWD", "SHLVL", "TMPDIR", "COLUMNS", "LINES", "WINDOWID", "STY"];
-const VOLATILE_PREFIXES: [&str; 7] =
-    ["SSH_", "TERM", "TMUX", "XDG_SESSION", "DBUS_", "VSCODE_", "GITHUB_"];
+const VOLATILE_PREFIXES: [&str; 8] =
+    ["SSH_", "TERM", "TMUX", "XDG_SESSION", "DBUS_", "VSCODE_", "GITHUB_", "SQUALL_SECRET_"];
 
 /// The environment variables, mounts, tracing options and snapshots of simulated programs.
 #[derive(Clone, Debug, Default)]

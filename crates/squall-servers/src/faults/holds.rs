@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 
 use squall_clients::traffic::{Call, Decoder, accesses};
 use squall_machines::{Activity, Interception, Interceptor, Simulation};
-use squall_terminal::secrets::mask_values;
+use squall_terminal::secrets::mask;
 use squall_world::Plan;
 use squall_world::holds::Hold;
 
@@ -88,7 +88,7 @@ impl CallInterceptor {
         let position = self.pending.iter().position(|PendingHold { hold, .. }| {
             hold.at_us <= now_us
                 // A hunt learns its sites from a file in which secrets are masked.
- && (hold.call == site || hold.call == mask_values(&site))
+                && (hold.call == site || hold.call == mask(&site))
                 && hold.request == call.response.is_none()
                 && (hold.nodes.is_empty() || caller.is_some_and(|it| hold.nodes.contains(it)))
         })?;

@@ -255,7 +255,7 @@ impl ClusterFile {
             services: Vec::new(),
             guess_warning,
         };
-        file.register_secrets();
+        file.register_secrets(path);
         placeholders::check_placeholders(&file)?;
         Ok(file)
     }

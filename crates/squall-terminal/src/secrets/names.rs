@@ -42,6 +42,7 @@ const TERMS: &[(&str, [Rule; 3])] = &[
     ("apikey",       [Part,  Ending, Part]),
     ("auth",         [Word,  Last,   Part]),
     ("authoriz",     [Part,  Never,  Part]),
+    ("authorization", [Part, Last,   Part]),
     ("bearer",       [Part,  Never,  Part]),
     ("cert",         [Never, Never,  Part]),
     ("code",         [Never, Never,  Word]),
@@ -50,7 +51,7 @@ const TERMS: &[(&str, [Rule; 3])] = &[
     ("credential",   [Part,  Ending, Part]),
     ("credentials",  [Part,  Ending, Part]),
     ("crypt",        [Never, Never,  Part]),
-    ("dsn",          [Never, Never,  Part]),
+    ("dsn",          [Never, Last,   Part]),
     ("hook",         [Never, Never,  Part]),
     ("jwt",          [Part,  Last,   Part]),
     ("key",          [Never, Never,  Part]),
@@ -80,19 +81,36 @@ const TERMS: &[(&str, [Rule; 3])] = &[
     ("token",        [Part,  Ending, Part]),
 ];
 
-/// Without one of these words, a short key is probably that of a queue or a cache.
-const KEY_PURPOSES: &[&str] = &[
-    "access",
-    "api",
-    "auth",
-    "encryption",
-    "hmac",
-    "jwt",
-    "license",
-    "master",
-    "private",
-    "signing",
+/// With one of these words, a key or a token is certainly a credential.
+#[rustfmt::skip]
+const PURPOSES: &[&str] = &[
+    "access", "account", "api", "auth", "bearer", "bot", "encryption", "hmac", "jwt", "license",
+    "master", "private", "refresh", "signing",
 ];
+/// With one of these words, a key or a token only identifies something.
+#[rustfmt::skip]
+const IDENTIFIERS: &[&str] = &[
+    "cache", "fencing", "foreign", "hot", "idempotency", "lease", "lock", "next", "page",
+    "partition", "primary", "public", "queue", "routing", "shard", "sort",
+];
+/// The terms that also have harmless meanings, or whose values also have harmless parts.
+const AMBIGUOUS: &[&str] = &["auth", "authorization", "cookie", "dsn", "jwt", "pepper", "salt"];
+/// The last words of settings that only describe a secret, such as `TOKEN_TTL`.
+#[rustfmt::skip]
+const SETTINGS: &[&str] = &[
+    "algorithm", "dir", "endpoint", "expiry", "field", "file", "header", "host", "length", "method",
+    "mode", "ms", "name", "path", "prefix", "seconds", "service", "table", "timeout", "ttl", "type",
+    "url",
+];
+
+/// How strongly a name suggests that its value is a secret.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Certainty {
+    /// Only if the value looks like one, as for `token` and `STRIPE_KEY`.
+    Likely,
+    /// Whatever the value is, as for `password` and `API_KEY`.
+    Certain,
+}
 
 /// Returns the end of the first name that suggests a secret.
 #[must_use]
@@ -111,13 +129,55 @@ pub fn find_secret_name(text: &str) -> Option<usize> {
     None
 }
 
-/// Returns whether a variable holds a secret, given the lowercase words of its name and whether its
-/// value looks random. This is strict enough to mask that value in all output.
+/// Judges the name of a variable, a flag or a field. This is strict enough to mask its value in all
+/// output.
+pub(super) fn classify(name: &str) -> Option<Certainty> {
+    let words = split_name(name);
+    let words = Vec::from_iter(words.iter().map(String::as_str));
+    let (last, others) = words.split_last()?;
+    let has = |list: &[&str]| others.iter().any(|word| list.contains(word));
+
+    // A bare `key` is that of a map.
+    let is_key = *last == "key" && !others.is_empty();
+    if SETTINGS.contains(last) || !is_key && !suggests_secret(Use::Value, name, &words) {
+        return None;
+    }
+
+    let is_token = words.iter().any(|word| word.ends_with("token"));
+    if mentions_password(name) {
+        Some(Certainty::Certain)
+    } else if is_key || is_token {
+        // A name such as `token_count` is about tokens.
+        let has_purpose = has(PURPOSES) && (is_key || last.ends_with("token"));
+        let certainty = if has_purpose { Certainty::Certain } else { Certainty::Likely };
+        (!has(IDENTIFIERS)).then_some(certainty)
+    } else if AMBIGUOUS.contains(last) {
+        Some(Certainty::Likely)
+    } else {
+        Some(Certainty::Certain)
+    }
+}
+
+/// Returns whether a name only describes a secret, as `TOKEN_TTL` does.
+pub(super) fn is_setting(name: &str) -> bool {
+    split_name(name).last().is_some_and(|last| SETTINGS.contains(&last.as_str()))
+}
+
+/// Returns whether nothing but `session` or `token` makes a name suggest a secret. In distributed
+/// systems, these are a client's latest request and a fencing token.
+pub(super) fn is_session_or_token(name: &str) -> bool {
+    let lowercase = name.to_lowercase();
+    let rest = lowercase.replace("session", "").replace("token", "");
+    rest.len() < lowercase.len()
+        && find_secret_name(&rest).is_none()
+        && classify(name) != Some(Certainty::Certain)
+}
+
+/// Returns the words of a name in lowercase, without its digits.
 #[must_use]
-pub fn is_secret_variable(words: &[&str], looks_random: bool) -> bool {
-    let has_purpose = words.iter().any(|word| KEY_PURPOSES.contains(word));
-    let is_secret_key = words.last() == Some(&"key") && (looks_random || has_purpose);
-    is_secret_key || suggests_secret(Use::Value, &words.join(" "), words)
+pub fn split_name(name: &str) -> Vec<String> {
+    let parts = name.split(|letter: char| !letter.is_ascii_alphabetic());
+    parts.flat_map(split_identifier).map(str::to_ascii_lowercase).collect()
 }
 
 /// Returns whether a name or a value has any term that may indicate a secret.
@@ -170,9 +230,8 @@ mod tests {
             ("compass", [false, false, true]),
             ("shipping", [false, false, false]),
         ] {
-            let words = Vec::from_iter(name.split('_'));
             assert_eq!(find_secret_name(name).is_some(), in_text, "{name}");
-            assert_eq!(is_secret_variable(&words, false), as_value, "{name}");
+            assert_eq!(classify(name).is_some(), as_value, "{name}");
             assert_eq!(mentions_secret(name), in_plan, "{name}");
         }
     }

@@ -8,7 +8,6 @@ pub(crate) mod difference;
 pub(crate) mod errors;
 pub(crate) mod history;
 pub(crate) mod launchers;
-pub(crate) mod masking;
 pub(crate) mod overload;
 pub(crate) mod power;
 pub(crate) mod programs;

@@ -16,6 +16,7 @@ use squall_view::{Conflict, DiagramKind, PICTURES, Page, Run};
 
 use super::{elle, independent, kafka_plots};
 use crate::saved::manifest::Additions;
+use crate::saved::secrets::mask_file;
 use crate::saved::store::SavedRunDir;
 use crate::search::pool::{Job, WorkerPool};
 use crate::verdict::check::CheckedRun;
@@ -96,10 +97,11 @@ impl SavedRunDir {
         let (pages, drawn) = sync_channel::<Page>(1);
         thread::scope(|scope| {
             let drawing = scope.spawn(move || {
+                // A page shows nothing but the trace, which is masked already.
                 let draw = |page: Page| {
                     let bytes = page.draw().map_err(|error| error.to_string());
-                    let done =
-                        bytes.and_then(|bytes| self.write_file(&page.file(), &bytes, additions));
+                    let done = bytes
+                        .and_then(|bytes| self.write_verbatim(&page.file(), &bytes, additions));
                     done.err().map(|why| (page.file(), why))
                 };
                 drawn.into_iter().filter_map(draw).collect()
@@ -136,6 +138,15 @@ impl SavedRunDir {
     }
 
     fn write_file(&self, file: &str, bytes: &[u8], additions: &Additions) -> Result<(), String> {
+        self.write_verbatim(file, &mask_file(file.as_ref(), bytes), additions)
+    }
+
+    fn write_verbatim(
+        &self,
+        file: &str,
+        bytes: &[u8],
+        additions: &Additions,
+    ) -> Result<(), String> {
         let path = self.path.join(file);
         let dir = path.parent().map_or(Ok(()), fs::create_dir_all);
         dir.and_then(|()| fs::write(&path, bytes)).map_err(|error| {

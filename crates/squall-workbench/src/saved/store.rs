@@ -11,10 +11,12 @@ use std::path::{Path, PathBuf};
 use std::thread;
 
 use squall_history::formats;
+use squall_terminal::secrets::{MaskedLines, Masker, mask_json};
 use squall_world::Plan;
 
-use crate::run::masking::{MaskedLines, mask_logs};
+use crate::saved::git_ignore;
 use crate::saved::manifest::{self, Additions, RunLock};
+use crate::saved::secrets::{LogGuard, mask_streams, plan_without_secrets};
 use crate::verdict::check::CheckedRun;
 
 /// The directory that holds all saved runs.
@@ -60,6 +62,7 @@ pub struct SavedRunDir {
     pub(crate) workload: String,
     /// The path of the directory.
     pub path: PathBuf,
+    _logs: LogGuard,
     /// `None` if the manifest could not be created. The run is saved all the same.
     lock: Option<RunLock>,
 }
@@ -71,13 +74,14 @@ impl Store {
         Self { root: root.into() }
     }
 
-    /// Creates the store's directory, which Git then ignores. An existing directory is left as it
-    /// is, since it may hold the user's own files.
+    /// Creates the store's directory, which Git then ignores. In an existing directory, which may
+    /// hold the user's own files, Git ignores only those of squall.
     ///
     /// # Errors
     /// If the directory cannot be created.
     pub fn create(&self) -> io::Result<()> {
         if self.root.join(".").exists() {
+            git_ignore::ignore_links(&self.root);
             return Ok(());
         }
         fs::create_dir_all(&self.root)?;
@@ -86,7 +90,7 @@ impl Store {
         if fs::read_dir(&self.root)?.next().is_some() {
             return Ok(());
         }
-        fs::write(self.root.join(".gitignore"), "# Created by squall.\n*\n")
+        fs::write(self.root.join(git_ignore::FILE), git_ignore::EVERYTHING)
     }
 
     /// Creates the directory for a new run. It is named `stamp`, with a numeric suffix if that name
@@ -105,7 +109,13 @@ impl Store {
                 Ok(()) => {
                     let (root, workload) = (self.root.clone(), workload.to_owned());
                     let lock = RunLock::create(&path).ok();
-                    return Ok(SavedRunDir { root, workload, path, lock });
+                    let _logs = LogGuard(path.clone());
+                    let run = SavedRunDir { root, workload, path, _logs, lock };
+                    if let Err(error) = git_ignore::ignore_run(&self.root, &run.path) {
+                        run.abandon();
+                        return Err(StoreError::Write(run.path.join(git_ignore::FILE), error));
+                    }
+                    return Ok(run);
                 }
                 Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
                 Err(error) => return Err(StoreError::Create(path, error)),
@@ -124,7 +134,7 @@ impl SavedRunDir {
     pub fn create_trace(&self) -> Result<Box<dyn Write>, StoreError> {
         let path = self.path.join("trace.jsonl");
         let file = File::create(&path).map_err(|error| StoreError::Create(path, error))?;
-        Ok(Box::new(BufWriter::with_capacity(1 << 16, MaskedLines::new(file))))
+        Ok(Box::new(BufWriter::with_capacity(1 << 16, MaskedLines::new(file, Masker::numbered()))))
     }
 
     /// Returns the directory for node logs, creating it if necessary.
@@ -142,7 +152,9 @@ impl SavedRunDir {
     /// # Errors
     /// If the file cannot be written.
     pub fn write_plan(&self, plan: &Plan) -> Result<(), StoreError> {
-        write(&Additions::to(&self.path), "plan.json", &plan.to_json())
+        let written =
+            Additions::to(&self.path).write_plan("plan.json", &plan_without_secrets(plan));
+        written.map_err(|error| StoreError::Write(self.path.join("plan.json"), error))
     }
 
     /// Writes the history and results, appends the verdict to the trace, and updates the links.
@@ -150,8 +162,8 @@ impl SavedRunDir {
     /// # Errors
     /// If a file cannot be written. The links are then left unchanged.
     pub fn finish(&self, checked: &CheckedRun) -> Result<(), StoreError> {
-        let logs = self.path.join("node-logs");
-        mask_logs(&logs).map_err(|error| StoreError::Write(logs, error))?;
+        let masked = mask_streams(&self.path);
+        masked.map_err(|error| StoreError::Write(self.path.join("node-logs"), error))?;
 
         let additions = Additions::to(&self.path);
         let history = &checked.history;
@@ -163,7 +175,7 @@ impl SavedRunDir {
             },
         );
         others.and(edn)?;
-        self.append("trace.jsonl", &format!("{}\n", checked.verdict_line()))?;
+        self.append("trace.jsonl", &mask_json(&format!("{}\n", checked.verdict_line())))?;
         additions.add_streams();
         self.mark_latest()
     }

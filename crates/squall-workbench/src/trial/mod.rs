@@ -24,6 +24,7 @@ use crate::plan::workloads::{self, WORKLOADS, Workload};
 use crate::run::determinism::{Divergence, compare};
 use crate::run::runner::Runner;
 use crate::run::trace_header;
+use crate::saved::secrets::restore_secrets;
 use crate::search::hunt::FixedSettings;
 use crate::search::minimize::{MinimizeOptions, minimize_with};
 use crate::search::sweep::{Summary, TWICE_EVERY};
@@ -229,7 +230,9 @@ impl Trial {
         let file = if path.is_dir() { path.join("plan.json") } else { path.to_owned() };
         let invalid = |why: String| RunError::Plan(format!("{}: {why}", file.display()));
         let text = fs::read_to_string(&file).map_err(|error| invalid(error.to_string()))?;
-        let plan = Plan::parse(text.trim_start_matches('\u{feff}')).map_err(|it| invalid(it.0))?;
+        let mut plan =
+            Plan::parse(text.trim_start_matches('\u{feff}')).map_err(|it| invalid(it.0))?;
+        restore_secrets(&mut plan).map_err(|missing| invalid(missing.to_string()))?;
         let (found, expected) = (&plan.workload, self.settings.workload.name);
         if found != expected {
             Err(invalid(format!("the plan is for the workload {found}, not {expected}")))

@@ -17,6 +17,7 @@ use crate::plan::knobs::Knobs;
 use crate::plan::nodes;
 use crate::plan::workloads::{self, CheckerInput, Workload};
 use crate::run::clock::describe_real_clock_use;
+use crate::run::history::build_history;
 use crate::run::history::without_final_reads;
 use crate::verdict::fault_spans;
 use crate::verdict::liveness;
@@ -25,7 +26,7 @@ use crate::verdict::progress::{check_progress, has_silent_node, is_baseline};
 use crate::verdict::recovery;
 use crate::verdict::requests;
 use crate::verdict::results::{self, ResultInputs, RunVerdict};
-use crate::verdict::run_record::{RunRecord, SavedRunError};
+use crate::verdict::run_record::{RunRecord, SavedRunError, mask_history};
 use crate::verdict::servers;
 
 /// A run with its verdict and results.
@@ -300,12 +301,31 @@ fn apply_assertions(
 /// Checks a finished run and returns its verdict and results.
 #[must_use]
 pub fn check_run(plan: &Plan, report: Report) -> CheckedRun {
-    check_run_record(plan, RunRecord::from_report(plan, report), CounterexampleSearch::Find)
+    check_report(plan, report, CounterexampleSearch::Find)
 }
 
 /// Like [`check_run`], but does not minimize counterexamples. For runs that produce no report.
 pub(crate) fn check_run_without_minimizing(plan: &Plan, report: Report) -> CheckedRun {
-    check_run_record(plan, RunRecord::from_report(plan, report), CounterexampleSearch::Skip)
+    check_report(plan, report, CounterexampleSearch::Skip)
+}
+
+/// Judges the real values of a run. If they include secrets, it describes the run with masks, since
+/// a secret that an explanation has shortened can no longer be recognized.
+fn check_report(plan: &Plan, report: Report, cores: CounterexampleSearch) -> CheckedRun {
+    let masked = mask_history(plan, &report);
+    let run = RunRecord::from_report(plan, report);
+    let Some(masked) = masked else { return check_run_record(plan, run, cores) };
+
+    let history = build_history(plan, &masked, &run.end);
+    let shown = check_run_record(plan, RunRecord { history, ..run.clone() }, cores);
+    let real = check_run_record(plan, run, cores);
+
+    // Masks keep values equal or different, but not in their order.
+    let verdicts = |checked: &CheckedRun| {
+        let promises = checked.promises.iter().map(|(_, outcome)| outcome.verdict);
+        (checked.word, Vec::from_iter(promises))
+    };
+    if verdicts(&shown) == verdicts(&real) { shown } else { real }
 }
 
 /// Whether to search for minimal counterexamples.

@@ -3,6 +3,7 @@
 //! It is built from a run that has just ended, or from the files of a saved run. For a saved run,
 //! the operations come from the trace and the counters from the results.
 
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, BufRead, BufReader};
@@ -16,6 +17,7 @@ use squall_check::text::AppliedFault;
 use squall_history::trace::{Kind, Line};
 use squall_history::{History, to_name};
 use squall_node::ActorId;
+use squall_terminal::secrets::{self, Masker};
 use squall_world::exception::FIRST_EXCEPTION_NS;
 use squall_world::real::{IDLE_FAULT_PREFIX, MESSAGE_STORM};
 use squall_world::{
@@ -23,9 +25,8 @@ use squall_world::{
     Stage, node_id,
 };
 
-use crate::plan::knobs::Knobs;
+use crate::plan::knobs::{Knobs, has_program};
 use crate::run::history::build_history;
-use crate::run::masking::mask_report;
 use crate::verdict::check::merge_findings;
 use crate::verdict::fault_spans;
 use crate::verdict::liveness;
@@ -33,7 +34,7 @@ use crate::verdict::requests::EXCEPTION;
 use crate::verdict::results;
 
 /// The input to a run's verdict.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct RunRecord {
     pub(crate) history: History,
     /// The periods in which faults were in force.
@@ -84,7 +85,7 @@ impl error::Error for SavedRunError {}
 impl RunRecord {
     /// Builds the account of a run that has just ended.
     pub(crate) fn from_report(plan: &Plan, mut report: Report) -> Self {
-        mask_report(&mut report);
+        mask_findings(&mut report);
 
         // A program that uses its own clock ends the run early, so it is not to blame for the
         // requests that were still pending.
@@ -166,6 +167,42 @@ impl RunRecord {
             unmet_goals: saved.unmet,
             trace_end,
         })
+    }
+}
+
+/// Returns a run's history with its secrets masked, or `None` if it has none.
+pub(crate) fn mask_history(plan: &Plan, report: &Report) -> Option<Vec<HistoryRecord>> {
+    // Built-in nodes have no secrets, and their runs are so short that a search would show.
+    if !has_program(plan) && !plan.has_flag("own_node") {
+        return None;
+    }
+
+    let mut masker = Masker::for_history();
+    let mut history = Cow::Borrowed(&report.history[..]);
+    for (index, record) in report.history.iter().enumerate() {
+        let RecordKind::Op(op) = &record.what else { continue };
+        let mut texts = [&op.value].into_iter().chain(&op.error).chain(&op.fields);
+        if texts.any(|json| matches!(masker.json(json), Cow::Owned(_)))
+            && let RecordKind::Op(op) = &mut history.to_mut()[index].what
+        {
+            for json in [&mut op.value].into_iter().chain(&mut op.error).chain(&mut op.fields) {
+                *json = masker.json(json).into_owned().into();
+            }
+        }
+    }
+    match history {
+        Cow::Owned(masked) => Some(masked),
+        Cow::Borrowed(_) => None,
+    }
+}
+
+/// Masks the quotes of a run's findings, before reports shorten them.
+fn mask_findings(report: &mut Report) {
+    let findings = report.findings.iter_mut().map(|(_, finding)| finding);
+    let texts =
+        findings.flat_map(|finding| [&mut finding.what, &mut finding.raw, &mut finding.help]);
+    for text in texts.chain(report.exits.iter_mut().map(|(_, status)| status)) {
+        *text = secrets::mask(text).into_owned();
     }
 }
 

@@ -231,10 +231,8 @@ fn shrink_and_save(
     if !matches!(checked.word, RunVerdict::Broken | RunVerdict::NodeError) {
         let (dir, why) = (saved.path.join(UNREPEATED_DIR), best.checked.explain_verdict());
         fs::create_dir(&dir)?;
-        fs::write(
-            dir.join("history.edn"),
-            squall_history::formats::edn::write(&best.checked.history),
-        )?;
+        let history = squall_history::formats::edn::write(&best.checked.history);
+        Additions::to(&dir).write("history.edn", history.as_bytes())?;
         write_results(&dir, &best.checked)?;
         let additions = Additions::to(&saved.path);
         for name in ["history.edn", "results.edn", "results.json"] {

@@ -1,5 +1,7 @@
 //! A plan's `environment` knob, with which its servers see the same variables and paths in any
 //! shell and any checkout.
+//!
+//! Of most variables it has only the length, which is enough to keep a program's addresses.
 
 use std::collections::BTreeMap;
 use std::env;
@@ -9,10 +11,11 @@ use std::path::PathBuf;
 use serde::{Deserialize, Serialize};
 use squall_servers::Environment;
 use squall_terminal::exit::Failure;
+use squall_terminal::secrets::{mask, take_used_variables};
 use squall_world::Plan;
 
 use super::project::Project;
-use super::secrets::may_be_secret;
+use super::secrets::{is_runtime_setting, may_be_secret};
 
 pub(crate) const ENVIRONMENT_KNOB: &str = "environment";
 /// Linux's limit on one variable.
@@ -22,7 +25,7 @@ const VALUE_BYTES_MAX: usize = 128 << 10;
 #[serde(untagged)]
 enum Value {
     Text(String),
-    /// The value may be a secret.
+    /// The value may be a secret, or nothing shows that the run needs it.
     Withheld {
         length: usize,
     },
@@ -46,10 +49,13 @@ pub(crate) struct RecordedEnvironment {
 
 impl Value {
     fn of(name: &str, value: &OsString) -> Self {
-        match value.to_str().filter(|text| !may_be_secret(name, text)) {
-            Some(text) => Self::Text(text.to_owned()),
-            None => Self::Withheld { length: value.len() },
-        }
+        let recorded = is_runtime_setting(name).then(|| Self::harmless(name, value)).flatten();
+        recorded.unwrap_or(Self::Withheld { length: value.len() })
+    }
+
+    fn harmless(name: &str, value: &OsString) -> Option<Self> {
+        let is_harmless = |text: &&str| !may_be_secret(name, text) && mask(text) == *text;
+        value.to_str().filter(is_harmless).map(|text| Self::Text(text.to_owned()))
     }
 
     fn matches(&self, value: &OsString) -> bool {
@@ -79,6 +85,28 @@ impl RecordedEnvironment {
         };
         let variables = Environment::inherit().variables.into_iter().filter_map(record).collect();
         Self { root, file, variables, delays_files: true, models_containers: true }
+    }
+
+    /// Adds the harmless values of the variables that a project's files or its command use. Each
+    /// file is read only while some variable is left.
+    pub(crate) fn record_used_values(
+        &mut self,
+        project: &Project,
+        files: &mut dyn Iterator<Item = Vec<u8>>,
+    ) {
+        let harmless = |name: &str| {
+            let value = self.current_value(name, project)?;
+            Some((name.to_owned(), Value::harmless(name, &value)?))
+        };
+        let mut values = BTreeMap::from_iter(self.withheld_variables().filter_map(harmless));
+
+        let mut names = Vec::from_iter(values.keys().cloned());
+        while !names.is_empty()
+            && let Some(file) = files.next()
+        {
+            let used = take_used_variables(&mut names, &file);
+            self.variables.extend(used.iter().filter_map(|name| values.remove_entry(name)));
+        }
     }
 
     /// Returns a variable's value in this process, with paths as the servers see them.

@@ -7,7 +7,6 @@ use std::sync::Arc;
 
 use squall_servers::ACTIVITY_FILE;
 use squall_terminal::exit::Failure;
-use squall_terminal::secrets::mask_values_in_json;
 use squall_terminal::threads;
 use squall_workbench::manifest;
 use squall_world::{Plan, Report};
@@ -35,10 +34,9 @@ pub(crate) fn add_source_lines(plan: &Plan, dir: &Path, hash: &str) -> Result<Re
     // The sources come last, because they mark the activity as complete.
     for name in [ACTIVITY_FILE, SOURCES_FILE] {
         let text = fs::read_to_string(logs.path().join(name))?;
-        let masked: String = text.split_inclusive('\n').map(mask_values_in_json).collect();
 
         // A run in a read-only directory can still be replayed.
-        if manifest::write(dir, &format!("node-logs/{name}"), masked.as_bytes()).is_err() {
+        if manifest::write(dir, &format!("node-logs/{name}"), text.as_bytes()).is_err() {
             break;
         }
     }

@@ -10,6 +10,7 @@ mod reopened;
 mod secrets;
 mod shims;
 
+use std::borrow::Cow;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -21,6 +22,7 @@ use squall_servers::{
 };
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
+use squall_terminal::secrets::Masker;
 use squall_terminal::stop;
 use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::{Job, RunVerdict, SavedRunDir, WorkerPool, WorldBuilder, check_plan};
@@ -170,8 +172,12 @@ pub(crate) fn log_system_calls(plan: Plan, node: &str, store: &Path) -> Result<(
     let path = store.join(format!("{node}-syscalls.log"));
     squall_workbench::Store::new(store).create().and_then(|()| std::fs::write(&path, ""))?;
     print_stderr(&format!("squall: writing the system calls of {node} to {}", path.display()));
-    let options = RunOptions { call_log: Some((node.to_owned(), path)), ..RunOptions::default() };
-    run_with(&mut Arc::new(plan), options).ok();
+    let call_log = Some((node.to_owned(), path.clone()));
+    run_with(&mut Arc::new(plan), RunOptions { call_log, ..RunOptions::default() }).ok();
+
+    if let Cow::Owned(masked) = Masker::new().file(&path, &std::fs::read(&path)?) {
+        std::fs::write(&path, masked)?;
+    }
     Ok(())
 }
 

@@ -9,12 +9,12 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use squall_node::{hash_bytes, mix};
-use squall_terminal::secrets::mentions_secret;
+use squall_terminal::secrets::{mentions_secret, mentions_variable};
 use squall_workbench::CheckedRun;
 use squall_world::Plan;
 use squall_world::real::CLUSTER;
 
-use super::environment::ENVIRONMENT_KNOB;
+use super::environment::{ENVIRONMENT_KNOB, RecordedEnvironment};
 use super::project::Project;
 use super::secrets::may_be_secret;
 
@@ -24,6 +24,8 @@ const FILES_MAX: usize = 2_000;
 /// Only the start of a larger file is compared, and its length.
 const CHUNK_BYTES: u64 = 1 << 20;
 const CHUNKS_MAX: usize = 512;
+/// A larger file is not searched for the names of variables.
+const SEARCHED_BYTES_MAX: u64 = 64 << 20;
 /// Directories of the system, and of installed packages, from which only programs are recorded.
 const SYSTEM_DIRS: [&str; 7] = ["/dev", "/etc", "/lib", "/lib64", "/proc", "/sys", "/usr"];
 const PACKAGE_DIRS: [&str; 3] = ["node_modules", "site-packages", "dist-packages"];
@@ -109,6 +111,14 @@ impl Fingerprints {
         Self(paths.filter_map(entry).take(FILES_MAX).collect())
     }
 
+    /// Returns the contents of the project's own files.
+    pub(crate) fn read_own(&self, project: &Project) -> impl Iterator<Item = Vec<u8>> {
+        let own = self.0.keys().filter(|name| !name.starts_with('/'));
+        let is_small =
+            |path: &PathBuf| path.metadata().is_ok_and(|file| file.len() <= SEARCHED_BYTES_MAX);
+        own.map(|name| project.locate(name)).filter(is_small).flat_map(std::fs::read)
+    }
+
     /// Returns the names of the files that have changed or are gone.
     pub(crate) fn changed_files(&self, project: &Project) -> Vec<String> {
         let differs = |(name, old): &(&String, &String)| {
@@ -139,6 +149,13 @@ impl Recording {
             verdict: checked.word.as_str().to_owned(),
             files: Fingerprints::take(read, &project),
         };
+
+        // Only now is it known which files, and so which variables, the servers have used.
+        let knob = plan.knobs.get(ENVIRONMENT_KNOB);
+        if let Some(Ok(mut environment)) = knob.map(RecordedEnvironment::deserialize) {
+            environment.record_used_values(&project, &mut recording.files.read_own(&project));
+            plan.knobs.insert(ENVIRONMENT_KNOB.to_owned(), json!(environment));
+        }
         plan.knobs.insert(RECORDING_KNOB.to_owned(), json!(recording));
     }
 
@@ -156,17 +173,7 @@ impl Recording {
         let own = self.files.0.keys().filter(|name| !name.starts_with('/') && !names.is_empty());
         let texts = own.flat_map(|name| std::fs::read_to_string(project.locate(name)));
         let texts: Vec<String> = texts.collect();
-        let is_word = |c: char| c.is_alphanumeric() || c == '_';
-        names.retain(|name| {
-            // As in "NAME", $NAME, ${NAME} and env.NAME, but not in prose.
-            let is_used = |text: &String| {
-                text.match_indices(name).any(|(at, _)| {
-                    text[..at].ends_with(['"', '\'', '$', '{', '.'])
-                        && !text[at + name.len()..].starts_with(is_word)
-                })
-            };
-            texts.iter().any(is_used)
-        });
+        names.retain(|name| texts.iter().any(|text| mentions_variable(text, name)));
         names
     }
 }

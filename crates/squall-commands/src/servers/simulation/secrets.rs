@@ -1,6 +1,7 @@
 //! Decides which values may be written to a plan, which users commit and share.
 //!
-//! A secret can have any name, so a value is recorded only if it also looks harmless.
+//! A secret can have any name, so a value is recorded only if the run needs it, and it looks
+//! harmless.
 
 use squall_terminal::secrets::{mentions_password, mentions_secret};
 
@@ -15,6 +16,19 @@ const NUMBER_DIGITS_MAX: usize = 6;
 const MIXED_CHARS_MAX: usize = 6;
 /// A longer phrase may be a passphrase, a UUID or a license key.
 const WORDS_MAX: usize = 4;
+/// The variables that change how a runtime or a framework behaves, although no project names them.
+#[rustfmt::skip]
+const RUNTIME_VARIABLES: [&str; 8] =
+    ["CI", "DJANGO_SETTINGS_MODULE", "GOGC", "GOMAXPROCS", "GOMEMLIMIT", "LANG", "PATH", "TZ"];
+const RUNTIME_PREFIXES: [&str; 7] =
+    ["LC_", "LD_", "MALLOC_", "NODE_", "PYTEST_", "PYTHON", "RUST_"];
+
+/// Returns whether every run may depend on a variable, whatever its project mentions.
+pub(super) fn is_runtime_setting(name: &str) -> bool {
+    RUNTIME_VARIABLES.contains(&name)
+        || RUNTIME_PREFIXES.iter().any(|prefix| name.starts_with(prefix))
+        || OPTION_SUFFIXES.iter().chain(&["_ENV", "CLASSPATH"]).any(|end| name.ends_with(end))
+}
 
 fn words(text: &str) -> impl Iterator<Item = &str> {
     text.split(|c: char| !c.is_alphanumeric()).filter(|word| !word.is_empty())

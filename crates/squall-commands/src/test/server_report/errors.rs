@@ -9,7 +9,7 @@ use std::path::Path;
 use squall_history::trace::{Kind, Line};
 use squall_history::{shorten, strip_colors, wrap_text};
 use squall_terminal::out::{COLUMNS, escape_for_display, format_thousands};
-use squall_terminal::secrets::mask_values;
+use squall_terminal::secrets;
 use squall_workbench::{RunVerdict, is_regular_result, workloads};
 use squall_world::Plan;
 use squall_world::exception::stack_traces::{StackTraceScanner, is_heading};
@@ -137,7 +137,7 @@ fn logged_errors(trace: &Path, project: &str) -> Vec<String> {
     let mut seen = BTreeSet::new();
     quotes.retain(|(.., text)| seen.insert(strip_numbers(text)));
     let quote = |(_, ms, node, text): (usize, u64, String, String)| {
-        let text = shorten(mask_values(&text).into_owned(), QUOTE_CHARS_MAX);
+        let text = shorten(secrets::mask(&text).into_owned(), QUOTE_CHARS_MAX);
         format!("{node} at {}.{} s: {text}", ms / 1_000, ms / 100 % 10)
     };
     quotes.into_iter().map(quote).collect()

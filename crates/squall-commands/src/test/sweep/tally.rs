@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 use squall_check::Verdict;
 use squall_terminal::exit::Failure;
+use squall_terminal::secrets::mask_json;
 use squall_workbench::manifest::Additions;
 use squall_workbench::{RunVerdict, SeedResult, Summary};
 
@@ -88,6 +89,7 @@ impl LineFileWriter {
     }
 
     pub(super) fn write(&mut self, line: &str) {
+        let line = mask_json(line);
         self.failure = self.failure.take().or_else(|| writeln!(self.writer, "{line}").err());
     }
 

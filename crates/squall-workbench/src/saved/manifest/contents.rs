@@ -5,6 +5,7 @@ use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
 use super::{FILE, Listing, hash_file, names, open};
+use crate::saved::git_ignore;
 
 /// The reason why a run must be kept.
 #[derive(Debug)]
@@ -116,7 +117,7 @@ pub(crate) fn remove_unfinished(dir: &Path) {
     // A partial file has no hash, and a trace may not have named its actors yet.
     for entry in list_entries(dir, "").unwrap_or_default() {
         let is_own = listing.names.contains(&entry.name) || names::is_known_file(&entry.name, None);
-        if is_own || entry.metadata.is_dir() {
+        if is_own || entry.is_ignore_file() || entry.metadata.is_dir() {
             entry.remove().ok();
         }
     }
@@ -139,7 +140,14 @@ impl Entry {
         } else {
             metadata.is_file() && actors.is_some() && names::is_known_file(name, actors)
         };
-        if is_own { Ok(()) } else { Err(Objection::Added(name.clone())) }
+        if is_own || self.is_ignore_file() { Ok(()) } else { Err(Objection::Added(name.clone())) }
+    }
+
+    /// No manifest lists this file, because a run that is copied to another store may gain it.
+    fn is_ignore_file(&self) -> bool {
+        self.name == git_ignore::FILE
+            && self.metadata.is_file()
+            && git_ignore::ignores_everything(&self.path)
     }
 
     fn remove(&self) -> io::Result<()> {

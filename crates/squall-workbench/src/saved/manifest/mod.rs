@@ -21,6 +21,7 @@ use xxhash_rust::xxh3::{Xxh3Default, xxh3_128};
 
 pub(crate) use self::contents::remove_unfinished;
 pub use self::contents::{Contents, Objection};
+use super::secrets::mask_file;
 
 /// The name of the manifest in a run directory.
 pub const FILE: &str = ".squall-manifest";
@@ -95,11 +96,24 @@ impl Additions {
         Self { dir: dir.to_owned(), manifest, lines: Mutex::default() }
     }
 
-    /// Creates or replaces a file atomically.
+    /// Creates or replaces a file atomically, and masks its secrets.
     ///
     /// # Errors
     /// If the file cannot be written.
     pub fn write(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
+        self.write_verbatim(name, &mask_file(Path::new(name), bytes))
+    }
+
+    /// Like [`Additions::write`], for a plan whose secrets are references already. A mask could not
+    /// be restored, so a replay would fail if one hid a part of a path.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn write_plan(&self, name: &str, json: &str) -> io::Result<()> {
+        self.write_verbatim(name, json.as_bytes())
+    }
+
+    fn write_verbatim(&self, name: &str, bytes: &[u8]) -> io::Result<()> {
         files::replace(&self.dir.join(name), bytes)?;
         self.add_bytes(name, bytes);
         Ok(())
@@ -156,6 +170,15 @@ impl Drop for Additions {
 pub fn write(dir: &Path, name: &str, bytes: &[u8]) -> io::Result<()> {
     check_replaceable(dir, name)?;
     Additions::to(dir).write(name, bytes)
+}
+
+/// Like [`write()`], for a plan; see [`Additions::write_plan`].
+///
+/// # Errors
+/// If the file is the user's, or cannot be written.
+pub fn write_plan(dir: &Path, name: &str, json: &str) -> io::Result<()> {
+    check_replaceable(dir, name)?;
+    Additions::to(dir).write_plan(name, json)
 }
 
 /// Fails if the file exists, and the run has a manifest that lacks its contents.
