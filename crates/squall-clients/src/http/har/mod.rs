@@ -1,8 +1,9 @@
 //! Drafts the requests of a cluster file from a HAR file, which a browser has recorded.
 //!
-//! No credential, cookie or token is copied. Each becomes a placeholder for the response that had
-//! it, or else for an environment variable.
+//! No credential, cookie, token, login code or payment detail is copied. Each becomes a placeholder
+//! for the response that had it, or else for an environment variable.
 
+mod personal;
 mod recording;
 mod request;
 mod secrets;
@@ -15,6 +16,7 @@ use std::collections::BTreeSet;
 use serde_json::{Map, Value, json};
 use squall_config::Error;
 
+use self::personal::PersonalValues;
 use self::recording::{Body, Exchange, Recording, find, leaves};
 use self::request::Request;
 use self::secrets::{Origin, PASSWORD_VARIABLE, USER_VARIABLE, is_password, is_uuid};
@@ -47,6 +49,7 @@ struct Drafter<'r> {
     exchanges: &'r [Exchange],
     /// The values that were typed into a login, and the variables that replace them.
     credentials: Vec<(String, String)>,
+    personal: PersonalValues,
     /// The environment variables that the draft uses.
     variables: BTreeSet<String>,
     /// The headers of every request.
@@ -136,6 +139,7 @@ impl<'r> Drafter<'r> {
         Self {
             exchanges,
             credentials,
+            personal: PersonalValues::find(exchanges),
             variables: BTreeSet::new(),
             headers: Map::new(),
             origins: Vec::new(),
@@ -210,6 +214,7 @@ impl<'r> Drafter<'r> {
             segment.starts_with(char::is_alphabetic)
                 && !is_uuid(segment)
                 && !secrets::is_secret("", segment, self.exchanges)
+                && !self.personal.is_in("", segment)
                 && self.credentials.iter().all(|(secret, _)| secret != segment)
         };
         let mut words = path.rsplit('/').filter(is_word);
@@ -309,7 +314,8 @@ impl<'r> Drafter<'r> {
         }
         if !self.variables.is_empty() {
             let names = Vec::from_iter(self.variables.iter().cloned()).join(", ");
-            notes.push(format!("Credentials were not copied. Set these variables: {names}."));
+            let omitted = "Credentials were not copied, nor were codes and payment details";
+            notes.push(format!("{omitted}. Set these variables: {names}."));
         }
         if has_login {
             notes.push(

@@ -3,6 +3,7 @@
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value, json};
 use squall_config::template;
+use squall_terminal::secrets::mask;
 
 use super::recording::{Body, Exchange, Pairs, find};
 use super::secrets::{self, is_csrf_name, is_uuid};
@@ -51,7 +52,8 @@ impl Drafter<'_> {
             let text = self.replace(index, name, value, &mut request);
             let text = text.unwrap_or_else(|| escape_for_url(&json!(value)));
             let separator = if position == 0 { '?' } else { '&' };
-            target.push_str(&format!("{separator}{}={text}", escape_for_url(&json!(name))));
+            let name = escape_for_url(&json!(mask(name)));
+            target.push_str(&format!("{separator}{name}={text}"));
         }
         request.keys.push(("ask".to_owned(), json!(format!("{} {target}", exchange.method))));
 
@@ -90,8 +92,10 @@ impl Drafter<'_> {
             } else {
                 escape_braces(segment)
             };
+
+            // The name of the next argument must not be derived from a secret.
+            collection = if text.starts_with("{env.") { "" } else { segment };
             segments.push(text);
-            collection = segment;
         }
         segments.join("/")
     }
@@ -121,10 +125,11 @@ impl Drafter<'_> {
         for (name, value) in fields.iter().filter(|(name, _)| !is_supplied(name)) {
             let text = self.replace(index, name, value, request);
             let text = json!(text.unwrap_or_else(|| escape_braces(value)));
-            match form.get_mut(name) {
+            let name = mask(name).into_owned();
+            match form.get_mut(&name) {
                 Some(Value::Array(values)) => values.push(text),
                 Some(first) => *first = json!([first, text]),
-                None => drop(form.insert(name.clone(), text)),
+                None => drop(form.insert(name, text)),
             }
         }
         request.keys.push(("form".to_owned(), form.into()));
@@ -141,8 +146,8 @@ impl Drafter<'_> {
             Value::Object(fields) => {
                 let mut drafted = Map::new();
                 for (name, value) in fields {
-                    drafted
-                        .insert(escape_braces(name), self.draft_json(index, name, value, request));
+                    let value = self.draft_json(index, name, value, request);
+                    drafted.insert(escape_braces(&mask(name)), value);
                 }
                 drafted.into()
             }
@@ -230,7 +235,9 @@ impl Drafter<'_> {
         if let Some((_, variable)) = self.credentials.iter().find(is_credential) {
             self.variables.insert(variable.clone());
             return Some(format!("{{env.{variable}}}"));
-        } else if !secrets::is_secret(name, value, self.exchanges) {
+        } else if !secrets::is_secret(name, value, self.exchanges)
+            && !self.personal.is_in(name, value)
+        {
             return None;
         }
 
@@ -239,8 +246,8 @@ impl Drafter<'_> {
             self.origins.push((index, origin));
             return Some(reference);
         }
-        let name = if name.is_empty() { "path_token" } else { name };
-        let variable = format!("APP_{}", identifier(name).to_ascii_uppercase());
+        let name = if name.is_empty() { "path_token".into() } else { mask(name) };
+        let variable = format!("APP_{}", identifier(&name).to_ascii_uppercase());
         self.variables.insert(variable.clone());
         Some(format!("{{env.{variable}}}"))
     }

@@ -1,7 +1,7 @@
 //! Finds the credentials and tokens in a recording, and the placeholders that replace them.
 
 use percent_encoding::percent_decode_str;
-use squall_terminal::secrets::find_secret_name;
+use squall_terminal::secrets::{Masker, find_secret_name};
 
 use super::recording::{Exchange, leaves};
 
@@ -63,7 +63,9 @@ pub(super) fn is_secret(name: &str, value: &str, all: &[Exchange]) -> bool {
     let mut cookies = all.iter().flat_map(|exchange| &exchange.cookies);
     let is_cookie = cookies.any(|(_, own)| own.len() >= COOKIE_BYTES_MIN && value.contains(own));
     let has_secret_name = is_csrf_name(name) || find_secret_name(name).is_some() || name == "key";
-    !value.is_empty() && (has_secret_name || has_random_word || is_cookie)
+    let masker = Masker::new();
+    let has_key = masker.is_key(name, value) || !masker.find(value).is_empty();
+    !value.is_empty() && (has_secret_name || has_random_word || is_cookie || has_key)
 }
 
 /// Finds the origin of a token that the last of these exchanges sends under this name.

@@ -104,6 +104,35 @@ fn tokens_in_headers_refer_to_the_responses_that_had_them() {
 }
 
 #[test]
+fn login_codes_and_payment_details_are_not_copied() {
+    // The card number and the IBAN are the examples of their standards.
+    let card = ["4111", "1111", "1111", "1111"];
+    let payment = json!({
+        "method": { "number": card.concat(), "exp_month": 11, "cvc": "737" },
+        "note": format!("use {}, please", card.join(" ")), "to": "GB82 WEST 1234 5698 7654 32",
+        "quantity": 11, "country_code": "GB", "zipCode": "90210", "at": 1_767_225_600_003_u64,
+    });
+    let tables = draft(&[
+        form_post("/login", "username=alice&password=c0rrect+horse%26&second=204817", "/"),
+        form_post("/two-step", "code=K7QX-2M&trust=on", "/"),
+        entry("GET /verify/550193", 200, "text/html", ""),
+        json_post("/pay", &payment, ("Accept", "*/*"), &json!({})),
+    ]);
+
+    let text = tables.to_string();
+    for private in ["204817", "K7QX", "550193", "4111", "737", "WEST"] {
+        assert!(!text.contains(private), "{private} is in {text}");
+    }
+    let form = json!({ "code": "{env.APP_CODE}", "trust": "on" });
+    assert_eq!(tables["http"]["post_two_step"]["form"], form);
+    let body = &tables["http"]["post_pay"]["body"];
+    assert_eq!(body["method"]["exp_month"], "{env.APP_EXP_MONTH}");
+    for public in ["quantity", "country_code", "zipCode", "at"] {
+        assert_eq!(body[public], payment[public]);
+    }
+}
+
+#[test]
 fn other_files_are_refused_with_the_reason() {
     for (text, reason) in [
         ("<html>", "not valid JSON"),
