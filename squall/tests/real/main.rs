@@ -99,6 +99,7 @@ mod robustness;
 mod runtimes;
 mod rust_projects;
 mod scripts;
+mod secrets;
 mod servers;
 mod service;
 mod serving;
