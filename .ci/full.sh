@@ -171,9 +171,13 @@ step_site_build() {
 step_site_style() {
   has_micromamba || return 0
   cd site
-  PATH=$target/site-tools/toolchain/bin:$PATH cargo clippy --quiet --locked --release \
-    --ignore-rust-version --target wasm32-unknown-emscripten --target-dir "$target/site" \
-    -- -D warnings
+  export PATH=$target/site-tools/toolchain/bin:$PATH CARGO_TARGET_DIR=$target/site
+  cargo clippy --quiet --locked --release --ignore-rust-version \
+    --target wasm32-unknown-emscripten -- -D warnings
+
+  cd webkit
+  cargo clippy --quiet --locked --all-targets -- -D warnings
+  cargo test --quiet --locked
 }
 
 # Tests the result of site-build. The toolchain's Node.js runs native TypeScript nodes directly.

@@ -3,7 +3,7 @@
 
 step_format() {
   cargo fmt --all --check
-  rustfmt --check --edition 2024 site/build.rs site/src/main.rs tests/debugger/attach/*.rs
+  rustfmt --check --edition 2024 site/build.rs site/{,webkit/}src/main.rs tests/debugger/attach/*.rs
   rustfmt --check --edition 2024 workloads/*/starters/node.rs benches/flaky/rust/tests/real/main.rs
   rustfmt --check --edition 2024 nodes/rust/*.rs lessons/*/*/rust/main.rs tests/nodes/rust/*.rs
 }
@@ -11,7 +11,7 @@ step_format() {
 # These workspaces depend on the main one, but only the full tier builds them.
 step_lock_files() {
   local directory
-  for directory in benches{,/rpc,/simulators} examples site tests/fuzz; do
+  for directory in benches{,/rpc,/simulators} examples site{,/webkit} tests/fuzz; do
     cargo update --quiet --workspace --locked --manifest-path "$directory/Cargo.toml"
   done
 }
