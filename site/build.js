@@ -1,6 +1,7 @@
-// Adds the engine to an exported course: node build.js MODULE_DIR SITE_DIR
-// `cargo xtask site` runs this after it has compiled squall's module.
+// Adds the engine to an exported course: node build.js MODULE_DIR SITE_DIR PAD_CALLS
+// `cargo xtask site` runs this after it has compiled squall's module and webkit/pad-calls.
 
+import { execFileSync } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
@@ -10,7 +11,7 @@ import { SERVICE_WORKER_FILE } from "./offline/names.js";
 import { writeHelpPage } from "./page/help/build.js";
 import { SANDBOX_WORKER_FILE } from "./page/help/frame.js";
 
-const [moduleDir, siteDir] = process.argv.slice(2);
+const [moduleDir, siteDir, padCalls] = process.argv.slice(2);
 const here = import.meta.dirname;
 const PACKAGE_FILES = [
   "pyodide/pyodide.mjs",
@@ -28,6 +29,12 @@ files.set("squall.js", readFileSync(join(moduleDir, "squall-site.js")));
 files.set("squall.wasm", readFileSync(join(moduleDir, "squall_site.wasm")));
 for (const path of PACKAGE_FILES) {
   files.set(basename(path), readFileSync(join(here, "node_modules", path)));
+}
+
+// Without the padding, WebKit passes some exceptions to the wrong handler.
+for (const [name, input] of files) {
+  if (name.endsWith(".wasm"))
+    files.set(name, execFileSync(padCalls, { input, maxBuffer: Infinity }));
 }
 
 const sizes = Object.fromEntries([...files].map(([name, bytes]) => [name, bytes.length]));

@@ -20,7 +20,6 @@ const INTERPRETERS = {
 };
 
 const NEWLINE = 10;
-/** WebKit 2.50's optimizing compiler sometimes loses the exception that ends a broken rule. */
 const CRASH_ADVICE =
   "Does your program use memory or recurse without a limit? If not, the browser may be at fault: " +
   "try again, or use another one.";

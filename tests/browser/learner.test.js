@@ -2,7 +2,8 @@
 // "firefox, site: lesson 7". It uses Puppeteer, since Playwright needs a patched Firefox.
 
 import assert from 'node:assert/strict';
-import { basename } from 'node:path';
+import { readdirSync, readFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { test } from 'node:test';
 import puppeteer from 'puppeteer-core';
 import { readLessonFile, serveCourse, serveSite } from './course.js';
@@ -83,6 +84,14 @@ for (const browser of [...Object.keys(BROWSERS), 'webkit']) {
   });
 }
 
+// Without the padding of site/webkit, WebKit's interpreter loses the exception that ends a rule. A
+// new worker starts in that interpreter, and leaves it at an unpredictable time.
+test("webkit, site: a broken rule is reported without WebKit's compilers", (t) =>
+  checkBrokenRule(t, 1, { JSC_useBBQJIT: '0', JSC_useOMGJIT: '0' }));
+
+test('webkit, site: 20 checks in new workers all report the broken rule', (t) =>
+  checkBrokenRule(t, 20, {}));
+
 test('chromium, site: lesson 7 after the server has stopped', async (t) => {
   const { page, errors } = await openBrowser(t, 'chromium');
   const course = await serveBuiltSite(t);
@@ -100,6 +109,31 @@ test('chromium, site: lesson 7 after the server has stopped', async (t) => {
   await waitInCluster(page, '.node');
   assert.deepEqual(errors, []);
 });
+
+/** Checks a node that gives up too early, in `count` new workers.
+ * @param {import('node:test').TestContext} t @param {number} count
+ * @param {Record<string, string>} variables */
+async function checkBrokenRule(t, count, variables) {
+  const page = await openWebKit(t, VIEWPORT, STEP_MS, variables);
+  const course = await serveBuiltSite(t);
+  await page.goto(course.urlOf(LESSONS[0].name));
+
+  const site = process.env.SQUALL_SITE;
+  const lesson = '02-lost-replies';
+  const engine = readdirSync(site).find((name) => name.startsWith('engine-'));
+  const { starter, solution } = JSON.parse(readFileSync(join(site, lesson, 'code.json'))).python;
+  const program = { ...solution[0], text: solution[0].text.replace('tries=FOREVER', 'tries=50') };
+  const files = [program, ...starter.slice(1)];
+  const request = { type: 'check', lesson };
+  const job = { request, language: 'python', files, starter: starter[0].text };
+
+  for (let number = 1; number <= count; number++) {
+    const events = await page.evaluate(runInNewWorker, `${course.base}${engine}/worker.js`, job);
+    assert.equal(events.at(-1).type, 'done', `check ${number}: ${events.at(-1).message}`);
+    const { verdict, rule } = events.findLast(({ type }) => type === 'star');
+    assert.deepEqual([verdict, rule], ['broken', 'A node retries until it gets a reply.']);
+  }
+}
 
 function serveBuiltSite(t) {
   assert.ok(process.env.SQUALL_SITE, 'set SQUALL_SITE to the output of cargo xtask site');
@@ -231,4 +265,19 @@ function paste(target, text) {
   const clipboardData = new DataTransfer();
   clipboardData.setData('text/plain', text);
   target.dispatchEvent(Object.assign(new Event('paste', { cancelable: true }), { clipboardData }));
+}
+
+/** Runs in the page. Resolves to the events of a job.
+ * @param {string} script @param {object} job */
+function runInNewWorker(script, job) {
+  const worker = new Worker(script, { type: 'module' });
+  const events = [];
+  return new Promise((resolve, reject) => {
+    worker.onerror = ({ message }) => reject(new Error(message));
+    worker.onmessage = ({ data }) => {
+      events.push(data);
+      if (['done', 'error', 'crash'].includes(data.type)) resolve(events);
+    };
+    worker.postMessage(job);
+  }).finally(() => worker.terminate());
 }

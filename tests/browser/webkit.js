@@ -11,8 +11,9 @@ import { findProgram } from './squall.js';
 const ELEMENT_KEY = 'element-6066-11e4-a52e-4f735466cecf';
 const KEYS = { Control: '\uE009', Enter: '\uE006' };
 
-/** Opens a window on a virtual display, until the test ends. */
-export async function openWebKit(t, { width, height }, timeoutMs) {
+/** Opens a window on a virtual display, until the test ends.
+ * @param {Record<string, string>} variables Additions to the browser's environment. */
+export async function openWebKit(t, { width, height }, timeoutMs, variables = {}) {
   const cleanUps = [];
   t.after(async () => {
     for (const cleanUp of cleanUps.reverse()) await cleanUp();
@@ -32,6 +33,7 @@ export async function openWebKit(t, { width, height }, timeoutMs) {
 
   const port = await findFreePort();
   const env = { PATH: process.env.PATH, HOME: createHome(), DISPLAY: `:${Number(display)}` };
+  Object.assign(env, variables);
   // Without a GPU, compositing would take most of the time.
   env.WEBKIT_DISABLE_COMPOSITING_MODE = '1';
   start('WebKitWebDriver', ['--host=127.0.0.1', `--port=${port}`], { env, stdio: 'ignore' });

@@ -71,15 +71,17 @@ pub(crate) fn build(options: &Options) -> Result<(), Error> {
 
     print_progress("compiling squall to WebAssembly");
     let build_dir = target_dir().join("site");
-    let cargo = tool("cargo").env("RUSTC", "rustc").env("CARGO_TARGET_DIR", &build_dir);
+    let cargo = || tool("cargo").env("RUSTC", "rustc").env("CARGO_TARGET_DIR", &build_dir);
     let build = ["build", "--release", "--locked", "--ignore-rust-version", "--target", TARGET];
-    cargo.args(build).run_checked()?;
+    cargo().args(build).run_checked()?;
+    cargo().args(["build", "--locked", "--manifest-path", "webkit/Cargo.toml"]).run_checked()?;
 
     print_progress("bundling the editor and the interpreters");
     let editor = bundle_editor(&path)?;
     fs::copy(editor, out.join(EDITOR_BUNDLE)).map_err(io_error(&out))?;
     let module_dir = build_dir.join(TARGET).join("release");
-    tool("node").args(["build.js"]).args([&module_dir, &out]).run_checked()?;
+    let pad_calls = build_dir.join("debug/pad-calls");
+    tool("node").args(["build.js"]).args([&module_dir, &out, &pad_calls]).run_checked()?;
 
     print_progress("rendering the manual");
     tool("node").args(["manual/build.js"]).args([&out]).run_checked()?;
