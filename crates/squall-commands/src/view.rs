@@ -16,6 +16,9 @@ use squall_terminal::files::{self, OutputKind};
 use squall_terminal::out::{print_stderr, print_stdout};
 use squall_terminal::{browser, stop};
 
+const PAGE: OutputKind =
+    OutputKind { writer: "--out", description: "an exported run", is_own: is_exported_run };
+
 /// Returns the standalone page of the run in `dir`, which `command` reproduces. `ui/source.js` in
 /// `squall-page` describes the fields of `intro`.
 pub fn export_html(dir: &Path, command: &str, intro: Value) -> Result<String, Failure> {
@@ -35,7 +38,7 @@ pub fn run(args: &ViewArgs) -> Result<u8, Failure> {
     let run = runs::load(&args.store, &args.run)?;
     if let Some(file) = &args.out {
         let (SavedRun::Cluster(location) | SavedRun::Command(location, _)) = &run;
-        OutputKind::PAGE.check(file, &input_files(location))?;
+        PAGE.check(file, &input_files(location))?;
 
         // An older version has saved the secrets of its programs, which the page must not get.
         if let Ok(plan) = read_plan(&location.plan_file) {
@@ -55,6 +58,18 @@ pub fn run(args: &ViewArgs) -> Result<u8, Failure> {
     browser::announce(&address, "the run", args.no_open)?;
     stop::wait();
     Ok(0)
+}
+
+/// Returns whether a text is the start of the page of a cluster's run, or of a command's.
+fn is_exported_run(html: &str) -> bool {
+    let Some((_, rest)) = html.split_once("<title>") else { return false };
+    let Some((title, rest)) = rest.split_once("</title>") else { return false };
+
+    let is_cluster =
+        title == "squall" && rest.contains("content=\"default-src 'none'; script-src 'sha256-");
+    let is_command = title.ends_with(" · squall")
+        && rest.contains("<body><header><span class=\"brand\">squall</span><h1>");
+    html.starts_with("<!DOCTYPE html>") && (is_cluster || is_command)
 }
 
 /// Returns a run's files, apart from pages, and the programs and cluster file that its plan names.

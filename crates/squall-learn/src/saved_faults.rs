@@ -4,7 +4,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use squall_terminal::files;
+use squall_terminal::files::{self, OutputKind};
 use squall_workbench::{RunVerdict, check_run, check_saved_run};
 use squall_world::{ClockKind, Plan};
 
@@ -18,6 +18,11 @@ use squall_terminal::out::{print_stdout, write_paragraph};
 
 /// The name of the saved plan in the lesson's directory.
 const PLAN_FILE: &str = "storm.json";
+const SAVED_PLAN: OutputKind = OutputKind {
+    writer: "squall learn storm",
+    description: "a plan",
+    is_own: |text| text.starts_with("{\n  \"format\": \"squall-plan\","),
+};
 /// The knobs that select the buggy node. Without them, a plan runs a correct one.
 const NODE_KNOBS: &[&str] = &["bin", "bins", "args", "node_cwd", "vouched", "shim", "asserts"];
 
@@ -40,6 +45,8 @@ pub(crate) fn run(args: &SaveFaultsArgs) -> Result<u8, Failure> {
             "{text}; create one with squall learn start {label}"
         )));
     }
+    let path = place.dir.join(PLAN_FILE);
+    SAVED_PLAN.check_fixed_name(&path)?;
     let dir = runs::find(Path::new("store"), &args.run)?;
     if !dir.join("plan.json").is_file() {
         return Err(Failure::no_input(format!(
@@ -52,7 +59,6 @@ pub(crate) fn run(args: &SaveFaultsArgs) -> Result<u8, Failure> {
     if let Some(why) = rejection_reason(&plan, &dir, &workload)? {
         return Err(Failure::data(format!("cannot use {name}: {why}")));
     }
-    let path = place.dir.join(PLAN_FILE);
     let earlier = if path.exists() { ", replacing the previous file" } else { "" };
     files::replace(&path, without_node_settings(&plan).to_json().as_bytes())
         .map_err(|why| Failure::input_output(format!("cannot write {}: {why}", path.display())))?;

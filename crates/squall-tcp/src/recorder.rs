@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 use std::fs::{self, File};
-use std::io::{self, BufWriter, Write};
+use std::io::{self, BufWriter, Read, Write};
 use std::path::Path;
 
 use base64::Engine;
@@ -14,6 +14,9 @@ use squall_node::clock::Hybrid;
 use squall_node::{
     Check, DriverInput, Effect, Form, Instant, Outgoing, PeerHint, Position, Token, View,
 };
+
+/// The start of the header line of a trace.
+const TRACE_START: &[u8] = br#"{"v":1,"type":"trace","squall":"#;
 
 /// The timestamps of a trace line.
 #[derive(Clone, Copy, Debug)]
@@ -43,6 +46,18 @@ pub(crate) struct Recorder {
     error: Option<io::Error>,
 }
 
+/// Creates a file, or empties an earlier trace. Any other file is kept.
+fn create_trace(path: &Path) -> io::Result<File> {
+    if path.is_file() {
+        let mut head = Vec::new();
+        File::open(path)?.take(TRACE_START.len() as u64).read_to_end(&mut head)?;
+        if !TRACE_START.starts_with(&head) {
+            return Err(io::Error::other("--trace would overwrite a file that is not a trace"));
+        }
+    }
+    File::create(path)
+}
+
 impl Recorder {
     /// Creates the trace file for this incarnation in `dir`.
     pub(crate) fn create(
@@ -52,7 +67,7 @@ impl Recorder {
         incarnation: u32,
     ) -> io::Result<Self> {
         let path = dir.join(format!("{}-{incarnation}.jsonl", names[me]));
-        let file = fs::create_dir_all(dir).and_then(|()| File::create(&path));
+        let file = fs::create_dir_all(dir).and_then(|()| create_trace(&path));
         let file = file.map_err(|error| {
             io::Error::new(error.kind(), format!("{}: {error}", path.display()))
         })?;

@@ -1,13 +1,14 @@
 //! `squall completions` and `squall man`, which are generated from the definitions of the commands.
 
-use std::fs;
+use std::ffi::OsString;
 use std::path::Path;
+use std::{fs, io};
 
 use clap::builder::{PossibleValue, PossibleValuesParser};
 use clap::{Arg, Command, CommandFactory, ValueHint};
 use clap_complete::Shell;
 use squall_terminal::exit::Failure;
-use squall_terminal::files;
+use squall_terminal::files::{self, OutputKind};
 use squall_terminal::out::{print_stdout, print_verbatim};
 use squall_workbench::nodes::NODES;
 use squall_workbench::workloads::WORKLOADS;
@@ -25,6 +26,13 @@ pub(super) const MAN_EXAMPLES: &str = "\
 Examples:
   squall man ~/.local/share/man/man1     then: man squall, man squall-hunt";
 
+/// The generator starts each page with this definition of an apostrophe.
+const MAN_PAGE: OutputKind = OutputKind {
+    writer: "squall man",
+    description: "a manual page",
+    is_own: |text| text.starts_with(".ie \\n(.g .ds Aq \\(aq\n.el .ds Aq '\n.TH squall"),
+};
+
 /// Prints the completion script.
 pub(crate) fn print_completions(shell: Shell) -> Result<u8, Failure> {
     let mut script = Vec::new();
@@ -34,19 +42,31 @@ pub(crate) fn print_completions(shell: Shell) -> Result<u8, Failure> {
 
 /// Writes one page for each command.
 pub(crate) fn write_man_pages(dir: &Path) -> Result<u8, Failure> {
-    let write_pages = || {
-        let staging = tempfile::tempdir()?;
-        clap_mangen::generate_to(documented_command(), staging.path())?;
+    let failed = |error| Failure::cannot_create(format!("{}: {error}", dir.display()));
+    let pages = render_man_pages().map_err(failed)?;
+    for (name, _) in &pages {
+        MAN_PAGE.check_fixed_name(&dir.join(name))?;
+    }
 
-        fs::create_dir_all(dir)?;
-        fs::read_dir(staging.path())?.try_for_each(|page| {
-            let page = page?;
-            files::replace(&dir.join(page.file_name()), &fs::read(page.path())?)
-        })
-    };
-    write_pages().map_err(|error| Failure::cannot_create(format!("{}: {error}", dir.display())))?;
+    fs::create_dir_all(dir).map_err(failed)?;
+    for (name, text) in pages {
+        files::replace(&dir.join(name), &text).map_err(failed)?;
+    }
     print_stdout(&format!("Wrote squall.1 and a page for each command to {}.", dir.display()))?;
     Ok(0)
+}
+
+/// Returns the name and the text of each page.
+fn render_man_pages() -> io::Result<Vec<(OsString, Vec<u8>)>> {
+    let staging = tempfile::tempdir()?;
+    clap_mangen::generate_to(documented_command(), staging.path())?;
+
+    let mut pages = Vec::new();
+    for page in fs::read_dir(staging.path())? {
+        let page = page?;
+        pages.push((page.file_name(), fs::read(page.path())?));
+    }
+    Ok(pages)
 }
 
 /// Returns the public commands, with the known values of their arguments. The real parser does not

@@ -40,7 +40,6 @@ fn unwritable_report_fails_before_the_run_starts() {
     let shell = Shell::new();
     shell.run("test echo --junit none/out.xml").assert_code(73);
     assert!(!shell.path("store").exists());
-    fs::write(shell.path("out.xml"), "what an earlier test said").unwrap();
     shell.run("test echo --nodes n1,n1 --junit out.xml").assert_code(64);
     shell.run("test echo --seeds 0..2 --double --junit out.xml").assert_code(64);
 }
@@ -48,10 +47,12 @@ fn unwritable_report_fails_before_the_run_starts() {
 #[test]
 fn a_test_that_cannot_run_leaves_an_error() {
     let shell = Shell::new();
+    shell.run("test echo --time-limit 1 --junit out.xml").assert_code(0);
+    let earlier_pass = shell.read("out.xml");
     for line in
         ["test echo --nodes n1,n1", "hunt echo --bin ./missing", "hunt --cluster missing.toml"]
     {
-        fs::write(shell.path("out.xml"), "<testsuites/>").unwrap();
+        fs::write(shell.path("out.xml"), &earlier_pass).unwrap();
         shell.run(&format!("{line} --junit out.xml"));
         assert!(shell.read("out.xml").contains("<error type=\"unknown\""), "{line}");
     }

@@ -39,11 +39,12 @@ fn clean_skips_a_run_in_progress_and_keeps_a_file_added_meanwhile() {
 fn an_interrupted_test_leaves_the_earlier_report() {
     for signal in ["INT", "KILL"] {
         let shell = Shell::new();
-        fs::write(shell.path("out.xml"), "<testsuites/>").unwrap();
+        shell.run("test echo --time-limit 1 --store earlier --junit out.xml").assert_code(0);
+        let earlier = shell.read("out.xml");
         let running = start_long_test(&shell, "--junit out.xml");
         running.signal(signal);
         running.finish(120);
-        assert_eq!(shell.read("out.xml"), "<testsuites/>", "{signal}");
+        assert_eq!(shell.read("out.xml"), earlier, "{signal}");
     }
 }
 
@@ -51,16 +52,18 @@ fn an_interrupted_test_leaves_the_earlier_report() {
 fn ctrl_c_during_grading_keeps_the_earlier_grades() {
     let shell = Shell::new();
     shell.run("learn start 1 --lang python --dir ada/01-echo").assert_code(0);
+    fs::write(shell.path("ada/01-echo/node.py"), "#!/bin/sh\nexit 1\n").unwrap();
+    run(&shell, "learn grade ada --csv grades.csv");
+    let earlier = shell.read("grades.csv");
     let program = "#!/usr/bin/env python3\nwhile True: pass\n";
     fs::write(shell.path("ada/01-echo/node.py"), program).unwrap();
-    fs::write(shell.path("grades.csv"), "earlier").unwrap();
 
     // The second process is the check, which starts once Ctrl-C is handled.
     let running = RunningCommand::start(&shell, "learn grade ada --csv grades.csv");
     running.wait_for_processes(2);
     running.signal("INT");
     running.finish(120).output.assert_code(130);
-    assert_eq!(shell.read("grades.csv"), "earlier");
+    assert_eq!(shell.read("grades.csv"), earlier);
 }
 
 #[test]

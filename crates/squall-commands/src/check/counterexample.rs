@@ -5,13 +5,28 @@ use squall_check::isolation::Registers;
 use squall_check::linear::FailedCas;
 use squall_check::{Outcome, Verdict};
 use squall_history::{History, Value, jsonl};
-use squall_terminal::files;
+use squall_terminal::files::{self, OutputKind};
 
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stderr, shell_quote};
 use squall_terminal::secrets::Masker;
 
 use super::flags::{FAILED_CAS_VALUES, NIL_READ_VALUES, THIN_AIR_VALUES, flag_value_name};
+
+pub(super) const COUNTEREXAMPLE: OutputKind =
+    OutputKind { writer: "--core", description: "a counterexample", is_own: is_counterexample };
+
+/// A user's own history may have the same format, but not the full list of [`header_settings`].
+fn is_counterexample(text: &str) -> bool {
+    let line = text.lines().next().unwrap_or_default();
+    let header: serde_json::Value = serde_json::from_str(line).unwrap_or_default();
+    let has_all = |names: &[&str]| names.iter().all(|name| header["check"].get(name).is_some());
+
+    line.starts_with("{\"v\":1,\"type\":\"history\"")
+        && has_all(&["model", "real_time"])
+        && (has_all(&["nil_read", "failed_cas", "independent"])
+            || has_all(&["consistency_models", "thin_air", "version_order"]))
+}
 
 /// Returns the header settings that make a counterexample use the same options as the full history.
 /// `check` holds the settings from the full history's header.

@@ -9,11 +9,11 @@ use squall_check::linear::{self, FailedCas, NilRead};
 use squall_check::sessions::Guarantee;
 use squall_history::Value;
 use squall_history::formats::{self, FORMATS, Format, FormatConventions};
-use squall_terminal::files::OutputKind;
 
 use crate::cli::CheckArgs;
 use squall_terminal::exit::Failure;
 
+use super::counterexample::COUNTEREXAMPLE;
 use super::flags::parse_models;
 use super::flags::{
     EventOrder, FAILED_CAS_VALUES, NIL_READ_VALUES, ORDER_VALUES, THIN_AIR_VALUES, find_flag_value,
@@ -90,7 +90,7 @@ impl<'a> CheckRequest<'a> {
             let history = if file == STDIN { "/dev/stdin" } else { file };
             let inputs = [history].into_iter().chain(args.version_order.as_deref());
             let inputs = Vec::from_iter(inputs.map(PathBuf::from));
-            OutputKind::COUNTEREXAMPLE.check(Path::new(core), &inputs)?;
+            COUNTEREXAMPLE.check(Path::new(core), &inputs)?;
         }
         Ok(Self {
             files: &args.files,

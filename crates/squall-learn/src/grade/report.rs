@@ -19,6 +19,16 @@ use crate::overview::format_earned;
 /// Maximum length of a reason in the terminal.
 const REASON_CHARS_MAX: usize = 300;
 
+/// Without the byte order mark, Excel misreads UTF-8.
+const CSV_HEADER: &str = "\u{feff}student,lesson,stars,complete,result,reason,seed,skipped,\
+                          full_stars,provisional_stars,file\n";
+/// A table to which the teacher has added a column is no longer squall's.
+const GRADES: OutputKind = OutputKind {
+    writer: "--csv",
+    description: "a table of grades",
+    is_own: |text| text.starts_with(CSV_HEADER),
+};
+
 type Row<'s> = (&'s Submission, Grade);
 
 /// The output files. They are checked first, so that a wrong path does not waste the grading.
@@ -43,7 +53,7 @@ impl<'a> ReportFiles<'a> {
             inputs.extend(candidate.program.iter().map(|program| candidate.place.join(program)));
             inputs.push(candidate.place.clone());
         }
-        for (path, kind) in [(csv, OutputKind::GRADES), (junit, OutputKind::JUNIT)] {
+        for (path, kind) in [(csv, GRADES), (junit, OutputKind::JUNIT)] {
             if let Some(path) = path {
                 kind.check(path, &inputs)?;
             }
@@ -136,22 +146,8 @@ fn lesson_name(submission: &Submission) -> &'static str {
 }
 
 fn write_csv(file: &mut Vec<u8>, grades: &[Row<'_>], seed: u64) -> io::Result<()> {
-    // Without a byte order mark, Excel misreads UTF-8.
-    file.write_all("\u{feff}".as_bytes())?;
+    file.write_all(CSV_HEADER.as_bytes())?;
     let mut csv = csv::Writer::from_writer(file);
-    csv.write_record([
-        "student",
-        "lesson",
-        "stars",
-        "complete",
-        "result",
-        "reason",
-        "seed",
-        "skipped",
-        "full_stars",
-        "provisional_stars",
-        "file",
-    ])?;
     for (submission, grade) in grades {
         csv.write_record([
             escape_spreadsheet_cell(&submission.student).as_str(),

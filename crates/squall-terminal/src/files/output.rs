@@ -1,4 +1,7 @@
-//! Checks the file that an output flag names, before a command does its work.
+//! Checks the file that a command will write, before the command does its work.
+//!
+//! squall replaces only its own earlier output. It recognizes that by its contents, since neither
+//! a name nor a format tells who wrote a file.
 
 use std::fs::File;
 use std::io::Read;
@@ -7,67 +10,55 @@ use std::path::{Path, PathBuf};
 use crate::exit::Failure;
 use crate::out::shell_quote;
 
-/// An earlier output is recognized by this many bytes at its start.
-const HEAD_BYTES: u64 = 64;
+/// An earlier output is recognized by this many bytes at its start. If its signature comes later,
+/// the file is kept.
+const HEAD_BYTES: u64 = 1 << 20;
 
-/// The kind of file that a flag writes.
+const XML_DECLARATION: &str = "<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n";
+/// The first elements of the report of a test, and of the report of `squall learn grade`.
+const JUNIT_STARTS: [&str; 2] = [
+    "<testsuites name=\"squall\">\n  <testsuite ",
+    "<testsuites>\n  <testsuite name=\"squall learn\" ",
+];
+
+/// A kind of file that squall writes among the user's own.
 #[derive(Clone, Copy, Debug)]
-#[non_exhaustive]
 pub struct OutputKind {
-    flag: &'static str,
-    description: &'static str,
-    extensions: &'static [&'static str],
-    /// Every such file starts with one of these, in lowercase.
-    starts: &'static [&'static str],
+    /// The flag or the command that writes the file.
+    pub writer: &'static str,
+    /// A noun phrase, such as "a JUnit report".
+    pub description: &'static str,
+    /// Returns whether squall wrote a file that starts with this text. It must also accept the
+    /// output of earlier releases.
+    pub is_own: fn(&str) -> bool,
 }
 
 impl OutputKind {
-    /// The report of `--junit`.
+    /// The report of `--junit`, which several commands have.
     pub const JUNIT: Self = Self {
-        flag: "--junit",
+        writer: "--junit",
         description: "a JUnit report",
-        extensions: &["xml"],
-        starts: &["<?xml version=\"1.0\" encoding=\"utf-8\"?>\n<testsuite", "<testsuite"],
-    };
-    /// The page of `squall view --out`.
-    pub const PAGE: Self = Self {
-        flag: "--out",
-        description: "an HTML page",
-        extensions: &["html", "htm"],
-        starts: &["<!doctype html>"],
-    };
-    /// The grades of `squall learn grade --csv`.
-    pub const GRADES: Self = Self {
-        flag: "--csv",
-        description: "a table of grades",
-        extensions: &["csv"],
-        starts: &["\u{feff}student,lesson,", "student,lesson,"],
-    };
-    /// The counterexample of `squall check --core`.
-    pub const COUNTEREXAMPLE: Self = Self {
-        flag: "--core",
-        description: "a counterexample",
-        extensions: &["jsonl", "json"],
-        starts: &["{\"v\":1,\"type\":\"history\""],
+        is_own: |head| {
+            let root = head.strip_prefix(XML_DECLARATION).unwrap_or_default();
+            JUNIT_STARTS.iter().any(|start| root.starts_with(start))
+        },
     };
 
-    /// Checks that writing to `path` will work, and will destroy nothing but an earlier output. A
-    /// directory among the `inputs` stands for all files below it.
-    ///
-    /// No command knows all its inputs, such as the modules that a program imports. An existing
-    /// file must therefore also have the extension or the contents of this kind.
+    /// Checks that writing to a `path` that the user chose will work, and will destroy nothing but
+    /// an earlier output. A directory among the `inputs` stands for all files below it.
     ///
     /// # Errors
-    /// If the file is an input, is of another kind, or cannot be written.
+    /// If the file is an input, is not an earlier output, or cannot be written.
     pub fn check(&self, path: &Path, inputs: &[PathBuf]) -> Result<(), Failure> {
+        let Self { writer, description, .. } = self;
         let name = quote(path);
         let refuse = |what: &str| {
-            let flag = self.flag;
             Err(Failure::usage(format!(
-                "{flag} {name} would overwrite {what}; choose another name"
+                "{writer} {name} would overwrite {what}; choose another name"
             )))
         };
 
+        // An input is kept even if it is an earlier output, as a counterexample can be.
         if let Some(input) =
             inputs.iter().find(|input| input.is_file() && super::is_same(input, path))
         {
@@ -77,37 +68,48 @@ impl OutputKind {
             };
         }
 
-        if let Some(file) = self.find_foreign_file(path) {
+        if self.is_foreign(path) {
+            let file = path.canonicalize().unwrap_or_default();
             let contains_file = |dir: &&PathBuf| {
                 dir.is_dir() && dir.canonicalize().is_ok_and(|dir| file.starts_with(dir))
             };
-            if let Some(dir) = inputs.iter().find(contains_file) {
-                return refuse(&format!("a file in {}, an input of this command", quote(dir)));
-            }
-
-            let extension = file.extension().unwrap_or_default();
-            if !self.extensions.iter().any(|own| extension.eq_ignore_ascii_case(own)) {
-                return refuse(&format!("a file that is not {}", self.description));
-            }
+            return match inputs.iter().find(contains_file) {
+                Some(dir) => refuse(&format!("a file in {}, an input of this command", quote(dir))),
+                None => refuse(&format!("a file that is not {description} from squall")),
+            };
         }
 
         super::check_writable(path).map_err(|error| {
-            Failure::cannot_create(format!("{}: cannot create {name}: {error}", self.flag))
+            Failure::cannot_create(format!("{writer}: cannot create {name}: {error}"))
         })
     }
 
-    /// Returns the real path of a file whose contents are not of this kind.
-    fn find_foreign_file(&self, path: &Path) -> Option<PathBuf> {
-        if !super::has_contents(path) {
-            return None;
+    /// Checks that writing to a file whose name squall chose will destroy nothing but an earlier
+    /// output. Its directory need not exist yet.
+    ///
+    /// # Errors
+    /// If the file is not an earlier output.
+    pub fn check_fixed_name(&self, path: &Path) -> Result<(), Failure> {
+        if !self.is_foreign(path) {
+            return Ok(());
         }
 
-        // A file that cannot be read counts as foreign.
+        let Self { writer, description, .. } = self;
+        Err(Failure::cannot_create(format!(
+            "{writer} would overwrite {}, which is not {description} from squall; rename that file",
+            quote(path)
+        )))
+    }
+
+    /// Returns whether a file has contents that are not of this kind, or cannot be read.
+    fn is_foreign(&self, path: &Path) -> bool {
+        if !super::has_contents(path) {
+            return false;
+        }
+
         let mut head = Vec::new();
-        File::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head)).ok();
-        let head = String::from_utf8_lossy(&head).to_lowercase();
-        let is_own = self.starts.iter().any(|start| head.starts_with(start));
-        if is_own { None } else { path.canonicalize().ok() }
+        let read = File::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
+        read.is_err() || !(self.is_own)(&String::from_utf8_lossy(&head))
     }
 }
 

@@ -21,6 +21,7 @@ use squall_servers::{
     ACTIVITY_FILE, ChangeKind, CommandOutput, SimulatedServers, Simulation, Snapshots,
 };
 use squall_terminal::exit::Failure;
+use squall_terminal::files::OutputKind;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_terminal::secrets::Masker;
 use squall_terminal::stop;
@@ -155,6 +156,20 @@ pub(crate) fn run_and_save(
     Ok((ended.report, ended.files))
 }
 
+/// Each line starts with a time, a thread and a call, as in `0.000120 7 openat(`.
+const SYSTEM_CALL_LOG: OutputKind = OutputKind {
+    writer: "--log-syscalls",
+    description: "a log of system calls",
+    is_own: |text| {
+        let start = text.split_once('(').map_or("", |(start, _)| start);
+        let [seconds, micros, thread, _call] = Vec::from_iter(start.split(['.', ' ']))[..] else {
+            return false;
+        };
+        micros.len() == 6
+            && [seconds, micros, thread].iter().all(|word| word.parse::<u64>().is_ok())
+    },
+};
+
 /// Runs a plan without saving it, and writes a node's system calls to a file in `store`. That works
 /// even if the servers do not start, so the run's own result is left to the caller's next run.
 pub(crate) fn log_system_calls(plan: Plan, node: &str, store: &Path) -> Result<(), Failure> {
@@ -170,6 +185,7 @@ pub(crate) fn log_system_calls(plan: Plan, node: &str, store: &Path) -> Result<(
     }
     check_plan(&plan)?;
     let path = store.join(format!("{node}-syscalls.log"));
+    SYSTEM_CALL_LOG.check_fixed_name(&path)?;
     squall_workbench::Store::new(store).create().and_then(|()| std::fs::write(&path, ""))?;
     print_stderr(&format!("squall: writing the system calls of {node} to {}", path.display()));
     let call_log = Some((node.to_owned(), path.clone()));

@@ -7,10 +7,11 @@ mod report;
 
 use squall_commands::test::DecidingRun;
 use squall_terminal::exit::{Failure, INTERRUPTED};
+use squall_terminal::files::{self, OutputKind};
 use squall_terminal::out::{
     Painter, escape_for_display, pluralize, print_stdout, shell_quote, write_paragraph,
 };
-use squall_terminal::{files, stop};
+use squall_terminal::stop;
 use squall_workbench::{RunVerdict, metric_value};
 
 use self::report::Report;
@@ -25,6 +26,11 @@ use crate::status_line::StatusTicker;
 /// A stage's cluster file, which lacks the number of nodes and the settings for the shards.
 const CLUSTER_FILE: &str = "load.toml";
 const PLOT_FILE: &str = "checks/load.svg";
+const PLOT: OutputKind = OutputKind {
+    writer: "squall learn load",
+    description: "a plot",
+    is_own: |text| text.contains("<svg") && text.contains("squall learn load --shards "),
+};
 const MEMBERS_PER_SHARD: u32 = 3;
 const SLOT_COUNT: u32 = 16_384;
 /// The rate is out of reach, so each client sends its next command as soon as it has a reply.
@@ -53,6 +59,8 @@ pub(crate) fn run(args: &LoadArgs) -> Result<u8, Failure> {
         return Err(Failure::usage(format!("only {} has a load test", labels.join(", "))));
     }
     check_client_counts(args)?;
+    let path = location.dir.join(PLOT_FILE);
+    PLOT.check_fixed_name(&path)?;
 
     let service = Service::prepare(&location, &RunOverrides::default())?;
     let title = Painter::stdout().bold("Load test");
@@ -70,7 +78,6 @@ pub(crate) fn run(args: &LoadArgs) -> Result<u8, Failure> {
     // The completed measurements remain valid after a failure or Ctrl-C.
     if !report.measurements.is_empty() {
         print_stdout(&report.to_text(Painter::stdout()))?;
-        let path = location.dir.join(PLOT_FILE);
         files::replace(&path, &report.to_svg()?).map_err(|error| {
             Failure::input_output(format!("cannot write {}: {error}", path.display()))
         })?;
