@@ -1,11 +1,12 @@
 //! `squall learn start`: creates a directory with a lesson's starter program.
 
+use std::fs;
 use std::path::Path;
 
 use crate::cli::StartArgs;
 use crate::course::{HiddenBug, Lesson, LessonProgram, lessons};
 use crate::language_text::{DEFAULT_LANGUAGE, text_for};
-use crate::location::{find_course_dir, mark_lesson_dir};
+use crate::location::{find_course_dir, is_dir_for_lesson, mark_lesson_dir};
 use crate::working_dir;
 use crate::{debugging, from_scratch, new, project};
 use squall_terminal::exit::Failure;
@@ -105,6 +106,15 @@ fn create_node(
     let mut files = new::support_files(language)?;
     files.push((new::main_file(language)?, source.to_owned()));
     files.push(("README.md", readme));
+
+    // If only the marker is missing, an earlier start was interrupted. Without its last file, the
+    // directory is completed like any other.
+    if files.iter().all(|(name, text)| new::is_unchanged(&dir.join(name), text))
+        && !is_dir_for_lesson(&dir.canonicalize()?, lesson)
+    {
+        fs::remove_file(dir.join("README.md"))?;
+    }
+
     let (created, names) = new::create_files(&dir, &files, language)?;
     mark_lesson_dir(&dir, lesson, &course_dir)?;
     created.keep();

@@ -59,6 +59,7 @@ mod hunt_faults;
 mod hunt_findings;
 mod hunts;
 mod injected_bugs;
+mod installations;
 mod kept_files;
 mod keys_over_http;
 mod languages;

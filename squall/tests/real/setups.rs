@@ -35,17 +35,34 @@ fn a_program_with_the_interpreter_of_another_machine_is_checked_and_left_unchang
     assert_eq!(shell.read("node.py"), program);
 }
 
-#[test]
-#[ignore = "needs Python's ensurepip"]
-fn a_venv_whose_python_is_gone_is_created_again() {
-    let shell = Shell::new();
+/// Creates a `.venv` whose interpreter has been removed.
+fn create_broken_venv(shell: &Shell) {
     fs::create_dir_all(shell.path(".venv/bin")).unwrap();
     fs::write(shell.path(".venv/pyvenv.cfg"), "").unwrap();
     for name in [".venv/bin/python", ".venv/bin/python3"] {
         symlink(shell.path("removed/python3"), shell.path(name)).unwrap();
     }
+}
+
+#[test]
+#[ignore = "needs Python's ensurepip"]
+fn squalls_venv_whose_python_is_gone_is_created_again() {
+    let shell = Shell::new();
+    create_broken_venv(&shell);
+    fs::write(shell.path(".venv/.squall-created"), "").unwrap();
 
     assert_libraries_are_installed(&shell);
+}
+
+#[test]
+fn the_learners_venv_is_kept_although_its_python_is_gone() {
+    let shell = Shell::new();
+    create_broken_venv(&shell);
+    shell.run("learn start 36 --lang python --dir .").assert_code(0);
+
+    let ended = run(&shell, "learn check --rules");
+    assert!(ended.assert_code(69).stderr.contains("delete .venv"), "{ended:?}");
+    assert!(shell.path(".venv/bin/python").is_symlink());
 }
 
 #[test]

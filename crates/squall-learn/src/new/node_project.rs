@@ -10,6 +10,7 @@ use super::{FileSet, LANGUAGES, Language, unknown_name_error};
 use crate::tools::{self, GO, NPM, compile};
 use squall_commands::test::outdated_nodejs_version;
 use squall_terminal::exit::Failure;
+use squall_terminal::files;
 use squall_workbench::shim;
 
 fn find_language(name: &str) -> Result<&'static Language, Failure> {
@@ -80,7 +81,7 @@ pub(crate) fn build(main: &Path) -> Result<PathBuf, Failure> {
     let dir = main.parent().unwrap_or(Path::new("."));
     match main.extension().and_then(|end| end.to_str()) {
         Some("go") => {
-            compile(&GO, dir, &["go", "build", "-o", "node", "."])?;
+            tools::compile_go(&GO, dir, &["go", "build", "-o", "node", "."], "node")?;
             // Only source can be given a shim, which a program without the library needs.
             Ok(if shim::is_plain_go_source(dir) { dir.into() } else { dir.join("node") })
         }
@@ -88,7 +89,8 @@ pub(crate) fn build(main: &Path) -> Result<PathBuf, Failure> {
         // Use the compiled output if Node cannot run TypeScript.
         Some("ts") => {
             let compiled = main.with_extension("js");
-            if modified_time(&compiled) < modified_time(main) {
+            // An interrupted compiler can leave an empty file.
+            if modified_time(&compiled) < modified_time(main) || !files::has_contents(&compiled) {
                 let package = fs::read_to_string(dir.join("package.json")).unwrap_or_default();
                 if !package.contains("\"typescript\"") || outdated_nodejs_version().is_none() {
                     return runnable_script(main);

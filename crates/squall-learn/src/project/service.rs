@@ -370,7 +370,7 @@ fn build(dir: &Path, language: Language, exports: &str) -> Result<String, Failur
         Language::Go => {
             tools::check_installed(&tools::GO, &["go", "version"])?;
             let script = format!("{exports}go build -buildvcs=false -o build/ ./...");
-            tools::compile(&tools::SHELL, dir, &["sh", "-c", &script])?;
+            tools::compile_go(&tools::SHELL, dir, &["sh", "-c", &script], "build")?;
             let runner = format!("\"${GO_RUNNER_VARIABLE}\"");
             let run = "build/\"$program\" \"$@\"";
             return Ok(format!("[ -z {runner} ] || exec sh {runner} {run}\nexec {run}\n"));

@@ -27,7 +27,11 @@ pub(crate) fn export(dir: &Path, only: Option<&str>, has_engine: bool) -> Result
             dir.display()
         )));
     }
-    write_file(dir, MARKER, "")?;
+
+    // An interrupted `write_file` would leave a temporary file in an unmarked directory.
+    fs::create_dir_all(dir).and_then(|()| fs::write(dir.join(MARKER), "")).map_err(|error| {
+        Failure::cannot_create(format!("cannot write to {}: {error}", dir.display()))
+    })?;
     let (recordings, failure_count) = write_recordings(dir, only, has_engine)?;
     write_pages(dir, Site::Exported { recordings: &recordings, has_engine })?;
     print_stdout(&format!(

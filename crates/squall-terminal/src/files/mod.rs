@@ -2,6 +2,7 @@
 //!
 //! The contents go to a temporary file beside the target, which then takes the target's name.
 
+mod attempt;
 mod output;
 
 use std::fs::{self, File, Metadata};
@@ -9,6 +10,7 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
 use std::path::{Path, PathBuf};
 
+pub use self::attempt::attempt;
 pub use self::output::OutputKind;
 
 /// A longer chain of symbolic links is an error, as it is on Linux.

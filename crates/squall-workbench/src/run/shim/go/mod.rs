@@ -9,13 +9,17 @@ mod toolchain;
 
 use std::ffi::{OsStr, OsString};
 use std::fs::{self, File};
+use std::io;
 use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use squall_collections::{SortedMap, sort};
+use squall_terminal::files;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_world::ProcessSpec;
+use tempfile::NamedTempFile;
 
 pub(crate) use self::binaries::is_go_binary;
 pub(super) use self::overlay::Files;
@@ -188,16 +192,21 @@ fn build(source: &Path, variant: &Variant) -> Result<PathBuf, ProgramError> {
     if variant.purpose == Purpose::Debug {
         command.args(debugger_flags(directory));
     }
-    let result = match variant.purpose.recorder_settings() {
-        Some(settings) => {
-            let mut command = recorded::wrap_build(&go, &command, settings, &output)?;
-            Ok(run(command.args(&targets)).map_err(recorded::classify_error)?)
+    let mut command = match variant.purpose.recorder_settings() {
+        Some(settings) => recorded::wrap_build(&go, &command, settings, &output)?,
+        None => {
+            command.arg("-o").arg(&output);
+            command
         }
-        None => run(command.arg("-o").arg(&output).args(&targets)),
+    };
+    let result = link(command.args(&targets), &output);
+    let result = match variant.purpose.recorder_settings() {
+        Some(_) => Ok(result.map_err(recorded::classify_error)?),
+        None => result,
     };
 
     // Other squall processes may still be starting an earlier version.
-    let binary = result.and_then(|_| Ok(dir.join(cache::digest(&fs::read(&output)?))));
+    let binary = result.and_then(|()| Ok(dir.join(cache::digest(&fs::read(&output)?))));
     if !binary.as_ref().is_ok_and(|binary| binary.exists()) && mode == LaunchMode::Shim {
         let mut list = go.command("list", directory)?;
         list.args(["-e", "-deps", "-f", CGO_TEMPLATE]).args(&targets).env("CGO_ENABLED", "1");
@@ -211,11 +220,24 @@ fn build(source: &Path, variant: &Variant) -> Result<PathBuf, ProgramError> {
         if is_server {
             server::check_linked_functions(&output)?;
         }
-        fs::hard_link(&output, &binary).or_else(|_| fs::copy(&output, &binary).map(drop))?;
+        fs::hard_link(&output, &binary).or_else(|_| copy_atomically(&output, &binary))?;
     }
     File::open(&binary)?.set_modified(SystemTime::now())?;
     delete_stale_builds(&dir);
     Ok(binary)
+}
+
+/// Runs a build that writes `output`. Go takes a truncated executable for up to date, so that of an
+/// unfinished build is removed.
+fn link(command: &mut Command, output: &Path) -> Result<(), ProgramError> {
+    let undo = |_| if output.exists() { fs::remove_file(output) } else { Ok(()) };
+    files::attempt(&output.with_extension("attempt"), &undo, |_| run(command).map(drop))
+}
+
+fn copy_atomically(from: &Path, to: &Path) -> io::Result<()> {
+    let copy = NamedTempFile::new_in(to.parent().unwrap_or(Path::new(".")))?.into_temp_path();
+    fs::copy(from, &copy)?;
+    Ok(copy.persist(to)?)
 }
 
 /// Returns the flags that turn off optimizations in the module around `directory`. The standard

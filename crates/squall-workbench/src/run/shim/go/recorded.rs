@@ -64,8 +64,9 @@ fn get_or_build_rewriter(go: &Toolchain, dir: &Path) -> Result<PathBuf, ProgramE
         return Ok(rewriter);
     }
 
-    // An interrupted build must not leave a partial file under the final name.
+    // An interrupted build must not leave a partial file under the final name, nor for Go to reuse.
     let partial = rewriter.with_extension("partial");
+    fs::remove_file(&partial).ok();
     let sources =
         RECORDER.iter().map(|(name, _)| name).filter(|name| name.starts_with("rewriter/"));
     run(go.tool_build_command(dir)?.arg("-o").arg(&partial).args(sources))?;
