@@ -37,6 +37,20 @@ const SESSION = {
   solution: 'projects/queue/s1-leases/solution/python/task_queue.py',
 };
 
+/** Changes to a sample solution that only a rule finds. */
+const CUTS_LONG_TEXTS = {
+  lesson: '01-echo',
+  language: 'typescript',
+  change: ['body.echo', 'String(body.echo).slice(0, 1000)'],
+  rule: 'A node returns any text unchanged, under the name that init gives it.',
+};
+const GIVES_UP = {
+  lesson: '02-lost-replies',
+  language: 'python',
+  change: ['tries=FOREVER', 'tries=50'],
+  rule: 'A node retries until it gets a reply.',
+};
+
 const ENGINES = {
   local: { serve: serveCourse, lessons: [...LESSONS, SESSION] },
   site: { serve: serveBuiltSite, lessons: LESSONS },
@@ -84,13 +98,14 @@ for (const browser of [...Object.keys(BROWSERS), 'webkit']) {
   });
 }
 
-// Without the padding of site/webkit, WebKit's interpreter loses the exception that ends a rule. A
-// new worker starts in that interpreter, and leaves it at an unpredictable time.
+// Without the padding of site/webkit, WebKit's interpreter loses the exception that ends a rule.
+// Python would be too slow without the compilers.
 test("webkit, site: a broken rule is reported without WebKit's compilers", (t) =>
-  checkBrokenRule(t, 1, { JSC_useBBQJIT: '0', JSC_useOMGJIT: '0' }));
+  checkMistake(t, CUTS_LONG_TEXTS, 1, { JSC_useBBQJIT: '0', JSC_useOMGJIT: '0' }));
 
+// A new worker starts in that interpreter, and leaves it at an unpredictable time.
 test('webkit, site: 20 checks in new workers all report the broken rule', (t) =>
-  checkBrokenRule(t, 20, {}));
+  checkMistake(t, GIVES_UP, 20, {}));
 
 test('chromium, site: lesson 7 after the server has stopped', async (t) => {
   const { page, errors } = await openBrowser(t, 'chromium');
@@ -110,28 +125,26 @@ test('chromium, site: lesson 7 after the server has stopped', async (t) => {
   assert.deepEqual(errors, []);
 });
 
-/** Checks a node that gives up too early, in `count` new workers.
- * @param {import('node:test').TestContext} t @param {number} count
- * @param {Record<string, string>} variables */
-async function checkBrokenRule(t, count, variables) {
+/** Checks a mistake in `count` new workers of WebKit, which gets these environment variables.
+ * @param {import('node:test').TestContext} t @param {typeof GIVES_UP} mistake
+ * @param {number} count @param {Record<string, string>} variables */
+async function checkMistake(t, { lesson, language, change, rule }, count, variables) {
   const page = await openWebKit(t, VIEWPORT, STEP_MS, variables);
   const course = await serveBuiltSite(t);
   await page.goto(course.urlOf(LESSONS[0].name));
 
   const site = process.env.SQUALL_SITE;
-  const lesson = '02-lost-replies';
   const engine = readdirSync(site).find((name) => name.startsWith('engine-'));
-  const { starter, solution } = JSON.parse(readFileSync(join(site, lesson, 'code.json'))).python;
-  const program = { ...solution[0], text: solution[0].text.replace('tries=FOREVER', 'tries=50') };
+  const { starter, solution } = JSON.parse(readFileSync(join(site, lesson, 'code.json')))[language];
+  const program = { ...solution[0], text: solution[0].text.replace(...change) };
   const files = [program, ...starter.slice(1)];
-  const request = { type: 'check', lesson };
-  const job = { request, language: 'python', files, starter: starter[0].text };
+  const job = { request: { type: 'check', lesson }, language, files, starter: starter[0].text };
 
   for (let number = 1; number <= count; number++) {
     const events = await page.evaluate(runInNewWorker, `${course.base}${engine}/worker.js`, job);
     assert.equal(events.at(-1).type, 'done', `check ${number}: ${events.at(-1).message}`);
-    const { verdict, rule } = events.findLast(({ type }) => type === 'star');
-    assert.deepEqual([verdict, rule], ['broken', 'A node retries until it gets a reply.']);
+    const star = events.findLast(({ type }) => type === 'star');
+    assert.deepEqual([star.verdict, star.rule], ['broken', rule], `check ${number}: ${star.why}`);
   }
 }
 
