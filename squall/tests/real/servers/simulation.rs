@@ -206,6 +206,12 @@ fn a_server_that_fails_by_itself_shows_its_log_and_its_system_calls() {
     assert!(error.contains("absent.conf") && !error.contains("not possible"), "{error}");
     let calls = shell.read("store/n1-syscalls.log");
     assert!(calls.lines().any(|it| it.contains("\"absent.conf\"") && it.ends_with("= ENOENT")));
+
+    // The next run replaces that log, but no other file.
+    run_cluster_test(&shell, "test.toml --clock virtual --log-syscalls n1").assert_code(69);
+    fs::write(shell.path("store/n1-syscalls.log"), "mine").unwrap();
+    run_cluster_test(&shell, "test.toml --clock virtual --log-syscalls n1").assert_code(73);
+    assert_eq!(shell.read("store/n1-syscalls.log"), "mine");
 }
 
 #[test]
