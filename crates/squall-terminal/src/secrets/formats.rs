@@ -2,7 +2,9 @@
 
 use std::ops::Range;
 
-use self::Alphabet::{Alphanumeric, Base64Url, Dotted, Hexadecimal, Path, Uppercase};
+use self::Alphabet::{
+    Alphanumeric, Base64, Base64Url, Dotted, Hexadecimal, Path, Tilde, Uppercase,
+};
 use super::dictionary::{WINDOW_BYTES, starts_with_ellipsis};
 
 /// A shorter prefix is also the end of ordinary words, as `sk-` is of `task-`.
@@ -26,34 +28,60 @@ enum Alphabet {
     Dotted,
     /// The characters of [`Base64Url`], and `/`.
     Path,
+    /// The characters of [`Path`], `+` and `=`.
+    Base64,
+    /// The characters of [`Dotted`], and `~`.
+    Tilde,
 }
 
 /// The prefixes of a provider's keys, their alphabet, and the least number of bytes after a prefix.
 /// That is often below the real length, which providers change. A prefix that starts with
-/// punctuation is in the middle of its key.
+/// punctuation is in the middle of its key. The rules of Gitleaks describe most of these formats.
 #[rustfmt::skip]
 const FORMATS: &[(&[&str], Alphabet, usize)] = &[
+    (&["ops_eyJ"], Base64, 32),                                          // 1Password
+    (&["p8e-"], Alphanumeric, 32),                                       // Adobe
     (&["AGE-SECRET-KEY-1"], Uppercase, 32),                              // age
+    (&["LTAI"], Alphanumeric, 20),                                       // Alibaba Cloud
     (&["sk-ant-"], Base64Url, 16),                                       // Anthropic
+    (&["AKCp", "cmVmd"], Alphanumeric, 59),                              // Artifactory
     (&["ATATT3"], Dotted, 32),                                           // Atlassian
     (&["AKIA", "ASIA", "ABIA", "ACCA"], Uppercase, 16),                  // AWS
+    (&["A3T"], Uppercase, 17),                                           // AWS
+    (&["ABSK", "bedrock-api-key-"], Base64, 28),                         // AWS Bedrock
+    (&["7Q~", "8Q~"], Tilde, 31),                                        // Azure
+    (&[".webhook.office.com/webhookb2/"], Path, 32),                     // Azure, for Teams
+    (&["xkeysib-"], Base64Url, 64),                                      // Brevo
+    (&["CLOJARS_"], Alphanumeric, 60),                                   // Clojars
+    (&["v1.0-"], Base64Url, 160),                                        // Cloudflare
     (&["dapi"], Hexadecimal, 32),                                        // Databricks
     (&["dop_v1_", "doo_v1_", "dor_v1_"], Alphanumeric, 32),              // DigitalOcean
     (&["discord.com/api/webhooks/"], Path, 32),                          // Discord
     (&["dckr_pat_", "dckr_oat_"], Base64Url, 16),                        // Docker Hub
     (&["dp.pt.", "dp.st."], Dotted, 32),                                 // Doppler
+    (&["duffel_live_", "duffel_test_"], Dotted, 32),                     // Duffel
+    (&["dt0c01."], Dotted, 64),                                          // Dynatrace
+    (&["EZAK", "EZTK"], Alphanumeric, 54),                               // EasyPost
+    (&["EAAC", "EAAM"], Alphanumeric, 100),                              // Facebook
     (&["figd_"], Base64Url, 32),                                         // Figma
+    (&["FLWSECK-", "FLWSECK_TEST-"], Base64Url, 12),                     // Flutterwave
+    (&["fo1_", "fm1a_", "fm1r_", "fm2_"], Base64, 43),                   // Fly.io
+    (&["fio-u-"], Dotted, 64),                                           // Frame.io
     (&["ghp_", "gho_", "ghu_", "ghs_", "ghr_"], Alphanumeric, 16),       // GitHub
     (&["github_pat_"], Base64Url, 20),                                   // GitHub
     (&["glpat-", "gldt-", "glrt-", "glptt-"], Dotted, 16),               // GitLab
+    (&["glcbt-", "glffct-", "glft-", "glimt-"], Dotted, 16),             // GitLab
+    (&["glagent-", "gloas-", "glsoat-", "GR1348941"], Dotted, 16),       // GitLab
     (&["AIza"], Base64Url, 30),                                          // Google
     (&["ya29.", "GOCSPX-"], Dotted, 20),                                 // Google
     (&["glsa_", "glc_"], Dotted, 32),                                    // Grafana
+    (&["eyJrIjoi"], Base64, 32),                                         // Grafana
     (&["gsk_"], Alphanumeric, 32),                                       // Groq
-    (&["hvs.", "hvb."], Base64Url, 24),                                  // HashiCorp Vault
     (&[".atlasv1."], Dotted, 32),                                        // HashiCorp Terraform
+    (&["hvs.", "hvb."], Base64Url, 24),                                  // HashiCorp Vault
     (&["HRKU-"], Base64Url, 32),                                         // Heroku
     (&["hf_"], Alphanumeric, 30),                                        // Hugging Face
+    (&["api_org_"], Alphanumeric, 30),                                   // Hugging Face
     (&[".eyJ"], Dotted, 10),                                             // JSON Web Tokens
     (&["lin_api_"], Alphanumeric, 32),                                   // Linear
     (&["key-"], Hexadecimal, 32),                                        // Mailgun
@@ -63,19 +91,27 @@ const FORMATS: &[(&[&str], Alphabet, usize)] = &[
     (&["npm_"], Alphanumeric, 30),                                       // npm
     (&["sk-proj-", "sk-svcacct-", "sk-admin-"], Base64Url, 16),          // OpenAI
     (&["sk-", "sk-or-v1-"], Alphanumeric, 20),                           // OpenAI, OpenRouter
+    (&["sha256~"], Base64Url, 43),                                       // OpenShift
     (&["pplx-"], Alphanumeric, 32),                                      // Perplexity
+    (&["pscale_tkn_", "pscale_oauth_", "pscale_pw_"], Dotted, 32),       // PlanetScale
     (&["PMAK-"], Base64Url, 32),                                         // Postman
+    (&["pnu_"], Alphanumeric, 36),                                       // Prefect
     (&["pul-"], Hexadecimal, 40),                                        // Pulumi
     (&["pypi-Ag"], Base64Url, 32),                                       // PyPI
+    (&["rdme_"], Alphanumeric, 70),                                      // ReadMe
     (&["r8_"], Alphanumeric, 32),                                        // Replicate
     (&["rubygems_"], Hexadecimal, 32),                                   // RubyGems
+    (&["tk-us-"], Base64Url, 48),                                        // Scalingo
     (&["SG."], Dotted, 40),                                              // SendGrid
     (&["sntrys_", "sntryu_"], Dotted, 32),                               // Sentry
+    (&["shippo_live_", "shippo_test_"], Hexadecimal, 40),                // Shippo
     (&["shpat_", "shpss_", "shpca_", "shppa_"], Alphanumeric, 24),       // Shopify
     (&["xoxb-", "xoxp-", "xoxa-", "xoxr-", "xoxs-"], Base64Url, 10),     // Slack
-    (&["xoxe-", "xoxc-", "xapp-1-"], Base64Url, 10),                     // Slack
+    (&["xoxe-", "xoxc-", "xapp-", "xoxo-"], Base64Url, 10),              // Slack
     (&["hooks.slack.com/services/"], Path, 20),                          // Slack
+    (&["sgp_"], Base64Url, 40),                                          // Sourcegraph
     (&["sq0atp-", "sq0csp-"], Base64Url, 20),                            // Square
+    (&["EAAA"], Base64Url, 60),                                          // Square
     (&["sk_live_", "sk_test_", "rk_live_", "rk_test_"], Alphanumeric, 10), // Stripe
     (&["whsec_"], Alphanumeric, 20),                                     // Stripe
     (&["sbp_", "sb_secret_"], Base64Url, 30),                            // Supabase
@@ -94,6 +130,8 @@ impl Alphabet {
             Base64Url => byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_'),
             Dotted => Base64Url.contains(byte) || matches!(byte, b'.' | b'='),
             Path => Base64Url.contains(byte) || byte == b'/',
+            Base64 => Path.contains(byte) || matches!(byte, b'+' | b'='),
+            Tilde => Dotted.contains(byte) || byte == b'~',
         }
     }
 }
