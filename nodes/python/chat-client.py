@@ -48,15 +48,15 @@ class Chat:
         self.token = kept[0] if kept else secrets.token_hex(16)
         # The last private message that we have.
         self.last_private = int(kept[1]) if len(kept) > 1 else 0
+        # The timestamps of the last messages, by room, which show whether a restore has replaced
+        # them. The key of the last private message is empty.
+        self.timestamps: dict[str, int] = {"": int(kept[2]) if len(kept) > 2 else 0}
         self.keep()
         self.room = "lobby"
         # Who alone hears what is typed; empty: everybody in the room.
         self.receiver = ""
         # The last message that we have, by room: from there on we go on.
         self.last: dict[str, int] = {}
-        # The timestamps of those messages, which show whether a restore has replaced them. The
-        # key of the last private message is empty.
-        self.timestamps: dict[str, int] = {}
         # What nobody has acknowledged, by id. With the same id it can be said again.
         self.waiting: dict[str, dict] = {}
         self.typed: asyncio.Queue[str | None] = asyncio.Queue()
@@ -183,7 +183,7 @@ class Chat:
         raise ConnectionError("the server has ended the connection")
 
     def keep(self) -> None:
-        self.file.write_text(f"{self.token}\n{self.last_private}\n")
+        self.file.write_text(f"{self.token}\n{self.last_private}\n{self.timestamps['']}\n")
 
     def show(self, message: dict) -> None:
         """Prints a message, unless it was there before."""

@@ -32,16 +32,16 @@ const kept = existsSync(file) ? readFileSync(file, "utf8").split("\n") : [];
 const token = kept[0] || crypto.randomUUID();
 // The last private message that we have.
 let lastPrivate = Number(kept[1] ?? 0);
-const keep = () => writeFileSync(file, `${token}\n${lastPrivate}\n`);
+// The timestamps of the last messages, by room, which show whether a restore has replaced them. The
+// key of the last private message is empty.
+const timestamps = new Map<string, number>([["", Number(kept[2] ?? 0)]]);
+const keep = () => writeFileSync(file, `${token}\n${lastPrivate}\n${timestamps.get("")}\n`);
 keep();
 let room = "lobby";
 // Who alone hears what is typed; empty: everybody in the room.
 let receiver = "";
 // The last message that we have, by room: from there on we go on.
 const last = new Map<string, number>();
-// The timestamps of those messages, which show whether a restore has replaced them. The key of the
-// last private message is empty.
-const timestamps = new Map<string, number>();
 // What nobody has acknowledged, by id. With the same id it can be said again.
 const waiting = new Map<string, object>();
 let socket: WebSocket | undefined;
