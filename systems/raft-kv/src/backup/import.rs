@@ -17,6 +17,17 @@ const LISTED_MAX: usize = 20;
 
 /// Maximum number of fields whose expiry times one command reads.
 const FIELDS_PER_COMMAND: usize = 1_000;
+/// The expiry time of a field that does not exist.
+const MISSING_FIELD: i64 = -2;
+
+/// The result of [`UnsupportedKeys::check_field_expiry`].
+pub(super) enum FieldCheck {
+    Done,
+    /// A field has expired or was deleted since the hash was read.
+    Changed,
+    /// The server has no expiring fields.
+    Unsupported,
+}
 
 /// Returns the start of a key, quoted for a message.
 pub(super) fn quote_key(key: &[u8]) -> String {
@@ -104,13 +115,13 @@ impl UnsupportedKeys {
     }
 
     /// Records a hash if any of its fields expires, which Redis 7.4 and later allow. `pairs` holds
-    /// its fields and values. Returns `false` if the server lacks that feature.
+    /// its fields and values.
     pub(super) fn check_field_expiry(
         &mut self,
         client: &mut Client,
         key: &[u8],
         pairs: &[Vec<u8>],
-    ) -> Result<bool, AttemptError> {
+    ) -> Result<FieldCheck, AttemptError> {
         for pairs in pairs.chunks(2 * FIELDS_PER_COMMAND) {
             let count = (pairs.len() / 2).to_string();
             let mut command = vec![b"HPEXPIRETIME", key, b"FIELDS", count.as_bytes()];
@@ -122,9 +133,12 @@ impl UnsupportedKeys {
                         self.add(key, "fields that expire; clear their expiry with HPERSIST");
                         break;
                     }
+                    if times.contains(&RedisReply::Number(MISSING_FIELD)) {
+                        return Ok(FieldCheck::Changed);
+                    }
                 }
                 RedisReply::Error(text) if text.starts_with("ERR unknown command") => {
-                    return Ok(false);
+                    return Ok(FieldCheck::Unsupported);
                 }
                 // The key has been replaced or migrated since it was read.
                 RedisReply::Error(text)
@@ -135,7 +149,7 @@ impl UnsupportedKeys {
                 reply => return Err(AttemptError::from_reply(&reply)),
             }
         }
-        Ok(true)
+        Ok(FieldCheck::Done)
     }
 
     /// Fails if any key was recorded.

@@ -6,6 +6,7 @@ use squall_collections::SortedSet;
 
 use super::databases::{DATABASE_MAX, select_database};
 use super::file::{self, KeySet};
+use super::import::FieldCheck;
 use super::source::SourceMonitor;
 use super::target::{
     Address, AttemptError, RetryTimer, Shard, Target, leader_changed_error, query_shards,
@@ -296,7 +297,11 @@ impl Backup<'_> {
         let width = if matches!(kind.write, "HSET" | "ZADD") { 2 } else { 1 };
         self.unsupported.check_sizes(key, elements.chunks(width));
         if kind.write == "HSET" && self.has_field_expiry {
-            self.has_field_expiry = self.unsupported.check_field_expiry(client, key, &elements)?;
+            match self.unsupported.check_field_expiry(client, key, &elements)? {
+                FieldCheck::Done => {}
+                FieldCheck::Changed => return Ok(false),
+                FieldCheck::Unsupported => self.has_field_expiry = false,
+            }
         }
         if kind.write == "ZADD" {
             // Replies list the member first, but `ZADD` takes the score first.

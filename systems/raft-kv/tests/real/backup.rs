@@ -181,6 +181,10 @@ fn a_hash_whose_fields_expire_is_refused_instead_of_losing_their_expiry() {
     let error = save_hash("*2\r\n:-1\r\n:1900000000000\r\n").unwrap_err();
     assert!(error.to_string().contains("\"cart\" has fields that expire"), "{error}");
 
+    // A field that is gone a moment after the hash was read may have expired.
+    let error = save_hash("*2\r\n:-1\r\n:-2\r\n").unwrap_err();
+    assert!(error.to_string().contains("changes faster"), "{error}");
+
     assert_eq!(save_hash("*2\r\n:-1\r\n:-1\r\n").unwrap(), 1);
     assert_eq!(save_hash("-ERR unknown command 'HPEXPIRETIME'\r\n").unwrap(), 1);
 }
