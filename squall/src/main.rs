@@ -26,14 +26,7 @@ use crate::cli::{Cli, CliCommand};
 
 fn main() -> ExitCode {
     std::panic::set_hook(Box::new(panic::report_panic));
-    squall_workbench::set_guard_factory(test::spawn_cleanup_guard);
-    squall_workbench::set_disk_factory(test::create_program_disk);
-    squall_workbench::interrupt_programs_on(squall_terminal::stop::flag());
-    squall_world::monitor::set_factory(squall_learn::create_monitor);
-    squall_commands::set_course_detector(squall_learn::is_in_course);
-    debug::set_starter_lookup(squall_learn::find_starter);
-    debug::set_project_lookup(squall_learn::find_project_starter);
-    squall_raft_kv::script::isolate("__scripts");
+    register_hooks();
     let typed = cli::normalize_lists(cli::normalize_dashes(std::env::args_os().collect()));
     let mistake = cli::check_fault_separators(&typed).or_else(|| cli::check_command_quotes(&typed));
     if let Some(why) = mistake {
@@ -97,6 +90,18 @@ fn main() -> ExitCode {
             failure.report()
         }
     }
+}
+
+/// Gives the lower crates the functions that only higher ones can provide.
+fn register_hooks() {
+    squall_workbench::set_guard_factory(test::spawn_cleanup_guard);
+    squall_workbench::set_disk_factory(test::create_program_disk);
+    squall_workbench::interrupt_programs_on(squall_terminal::stop::flag());
+    squall_world::monitor::set_factory(squall_learn::create_monitor);
+    squall_commands::set_course_detector(squall_learn::is_in_course);
+    debug::set_starter_lookup(squall_learn::find_starter);
+    debug::set_project_lookup(squall_learn::find_project_starter);
+    squall_raft_kv::script::isolate("__scripts");
 }
 
 fn prints_json(command: &CliCommand) -> bool {

@@ -57,12 +57,17 @@ pub(crate) struct ClockOffsets(Vec<(u64, i64)>);
 
 impl ClockOffsets {
     /// Returns the time that the group clock, now at `time_ms`, has missed, and adopts the readings.
-    /// The first reading whose clock is known decides.
+    ///
+    /// Uptimes take precedence over the wall clock. The lowest result among them decides, because a
+    /// delayed reading of another machine's uptime has made that clock's offset too low.
     pub(crate) fn count_downtime(&mut self, readings: &[ClockReading], time_ms: u64) -> u64 {
-        let true_time_ms = readings.iter().find_map(|reading| {
+        let estimate = |reading: &ClockReading| {
             let offset_ms = self.offset_of(reading.clock)?;
             Some(reading.earliest_ms.saturating_sub(offset_ms).saturating_sub(MARGIN_MS))
-        });
+        };
+        let uptimes = readings.iter().filter(|reading| reading.clock != WALL_CLOCK);
+        let true_time_ms =
+            uptimes.filter_map(estimate).min().or_else(|| readings.iter().find_map(estimate));
         let resumed_ms = true_time_ms.unwrap_or(0).max(0).cast_unsigned().max(time_ms);
 
         let offset = |reading: &ClockReading| (reading.clock, reading.offset_from(resumed_ms));

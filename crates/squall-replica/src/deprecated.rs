@@ -76,11 +76,6 @@ impl<S: Service> Replicated<S> {
     pub fn founded_by(self, founders: Members) -> Self {
         self.with_founders(founders)
     }
-
-    #[deprecated = "use `with_leader_only_announcements`"]
-    pub const fn announcing_as_leader(self) -> Self {
-        self.with_leader_only_announcements()
-    }
 }
 
 #[doc(hidden)]

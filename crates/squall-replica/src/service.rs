@@ -76,6 +76,12 @@ pub trait Service {
         false
     }
 
+    /// Returns whether a request may set a deadline that [counts downtime](State::COUNTS_DOWNTIME).
+    /// A paused group clock catches up before such a request.
+    fn may_schedule(_request: &Self::Message) -> bool {
+        true
+    }
+
     /// Returns the response to a command if it does not depend on the state. A client that does not
     /// wait for a majority receives it as soon as the leader has the command.
     fn answer_in_advance(_request: &Self::Message) -> Option<Self::Message> {

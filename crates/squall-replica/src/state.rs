@@ -303,6 +303,10 @@ pub trait State: Sized {
     /// Returns a view of the current state.
     fn view(&self) -> Self::View;
 
+    /// Makes a view reflect the deadlines up to `time_ms`, if [reads must](State::READS_ON_TIME).
+    /// This takes the place of a tick that cannot be logged.
+    fn advance_view(_view: &mut Self::View, _time_ms: u64) {}
+
     /// Runs a query against a view.
     ///
     /// # Errors

@@ -4,35 +4,57 @@
 //! peer relative to its own uptime, so they stay usable while that peer is down.
 
 use std::sync::LazyLock;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 use serde::{Deserialize, Serialize};
 use squall_collections::SortedMap;
-use squall_node::{AgreedTime, MachineClocks, hash_bytes};
+use squall_node::{AgreedTime, MachineClocks, Refusal, code, hash_bytes};
 
 use crate::os::wall_ns;
 
 /// Readings that differ by no more than this count as unchanged.
 const JITTER_MS: i64 = 30;
 /// A delayed message makes its sender's clocks seem behind, so they must stay behind for this long.
-const CONFIRMATION_MS: i64 = 1_000;
+const CONFIRMATION_MS: i64 = 5_000;
 /// A member uses its own wall clock unless it differs from the majority's by more than this.
 const SKEW_MS_MAX: i64 = 1_000;
 
-/// What [`agreed_unix_time`] adds to the wall clock. A process runs only one member.
+/// What [`agreed_unix_time`] and [`earliest_unix_time`] add to the wall clock. A process runs only
+/// one member.
 static CORRECTION_MS: AtomicI64 = AtomicI64::new(0);
+static EARLIEST_CORRECTION_MS: AtomicI64 = AtomicI64::new(0);
+/// Whether a member has needed its peers' clocks, and whether it has had those of a majority.
+static NEEDS_COMPARISON: AtomicBool = AtomicBool::new(false);
+static HAS_COMPARED: AtomicBool = AtomicBool::new(false);
 
-/// Returns the time since the Unix epoch. It is that of this machine, unless the wall clocks of the
-/// other members have outvoted it.
+/// Returns the time since the Unix epoch. It is that of this machine, unless the wall clocks of a
+/// majority have outvoted it.
 #[must_use]
 pub fn agreed_unix_time() -> Duration {
     Duration::from_nanos(corrected_wall_ns(wall_ns()))
 }
 
+/// Returns a time that the wall clocks of a majority have reached. A deadline that is measured from
+/// it cannot pass early.
+///
+/// # Errors
+/// Fails until this member has heard from a majority.
+pub fn earliest_unix_time() -> Result<Duration, Refusal> {
+    if NEEDS_COMPARISON.load(Ordering::SeqCst) && !HAS_COMPARED.load(Ordering::SeqCst) {
+        let text = "this member has yet to compare its clock with a majority's: try again";
+        return Err(Refusal { code: code::TEMPORARILY_UNAVAILABLE, text: text.to_owned() });
+    }
+    Ok(Duration::from_nanos(add_correction(wall_ns(), &EARLIEST_CORRECTION_MS)))
+}
+
 pub(crate) fn corrected_wall_ns(wall_ns: u64) -> u64 {
-    wall_ns.saturating_add_signed(CORRECTION_MS.load(Ordering::Relaxed).saturating_mul(1_000_000))
+    add_correction(wall_ns, &CORRECTION_MS)
+}
+
+fn add_correction(wall_ns: u64, correction_ms: &AtomicI64) -> u64 {
+    wall_ns.saturating_add_signed(correction_ms.load(Ordering::SeqCst).saturating_mul(1_000_000))
 }
 
 /// The readings of a machine's clocks, as they are sent to other members.
@@ -158,13 +180,23 @@ fn differs(known: MachineClocks, new: MachineClocks) -> bool {
         || known.unix_ms.abs_diff(new.unix_ms) > jitter
 }
 
-/// Makes [`agreed_unix_time`] follow the majority if this machine's reading is far from it, and
-/// returns the correction. The earliest agreed time is used, so that no deadline passes early.
-pub(crate) fn correct_wall_clock(own_unix_ms: i64, agreed: AgreedTime) -> i64 {
-    let skew_ms = agreed.earliest_ms.saturating_sub(own_unix_ms);
-    let correction_ms = if skew_ms.saturating_abs() > SKEW_MS_MAX { skew_ms } else { 0 };
-    CORRECTION_MS.store(correction_ms, Ordering::Relaxed);
-    correction_ms
+/// Makes this process follow the majority wherever this machine's reading is far from it. Returns
+/// whether that is so.
+pub(crate) fn correct_wall_clock(own_unix_ms: i64, agreed: AgreedTime) -> bool {
+    let correction_ms = |unix_ms: i64| {
+        let skew_ms = unix_ms.saturating_sub(own_unix_ms);
+        if skew_ms.saturating_abs() > SKEW_MS_MAX { skew_ms } else { 0 }
+    };
+    let nearest_ms = own_unix_ms.clamp(agreed.earliest_ms, agreed.latest_ms);
+    CORRECTION_MS.store(correction_ms(nearest_ms), Ordering::SeqCst);
+    EARLIEST_CORRECTION_MS.store(correction_ms(agreed.earliest_ms), Ordering::SeqCst);
+    HAS_COMPARED.store(true, Ordering::SeqCst);
+    correction_ms(agreed.earliest_ms) != 0
+}
+
+/// Sets whether [`earliest_unix_time`] waits for the first call of [`correct_wall_clock`].
+pub(crate) fn set_needs_comparison(is_needed: bool) {
+    NEEDS_COMPARISON.store(is_needed, Ordering::SeqCst);
 }
 
 #[cfg(test)]
@@ -189,7 +221,7 @@ mod tests {
 
         // A difference that lasts is real.
         assert!(!clocks.record_peer(1, sample(2, 11_000), sample(1, 11_000)));
-        assert!(clocks.record_peer(1, sample(2, 12_000), sample(1, 12_000)));
+        assert!(clocks.record_peer(1, sample(2, 16_000), sample(1, 16_000)));
         assert_eq!(clocks.at_start(0, 2)[1].unwrap().uptime_ms, 0);
     }
 

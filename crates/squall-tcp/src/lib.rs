@@ -87,7 +87,7 @@ mod health;
 mod member;
 
 pub use channel::{Channel, Credentials};
-pub use clocks::agreed_unix_time;
+pub use clocks::{agreed_unix_time, earliest_unix_time};
 pub use directory::{DataDirectory, is_named_in_backups};
 pub use handle::{ClusterOverview, Handle, MemberStatistics, Status};
 pub use health::{ClusterHealth, DiskCondition, PeerReport};

@@ -10,6 +10,7 @@ use squall_queue::client::Client;
 use squall_raft_kv::client::RedisReply;
 
 use crate::members::Cluster;
+use crate::store::try_call;
 
 const HOUR_MS: u64 = 3_600_000;
 /// The lifetime of what must end during an outage, and an outage that is long enough for that.
@@ -120,6 +121,15 @@ fn a_schedule_counts_the_time_between_a_backup_and_its_restore() {
         cluster.shell.run("restore queue.backup --data restored --members n0").assert_code(0);
         cluster.start(0, "--data restored");
     });
+}
+
+#[test]
+fn a_member_that_has_heard_from_no_other_does_not_trust_its_clock() {
+    let mut cluster = Cluster::new(3);
+    cluster.start(0, "");
+    cluster.call(0, &[b"PING"]);
+    let reply = try_call(&cluster, 0, &[b"PEXPIREAT", b"lock", b"1"]).unwrap();
+    assert!(matches!(&reply, RedisReply::Error(text) if text.contains("its clock")), "{reply:?}");
 }
 
 /// Starts all members on a machine with this boot ID. The clock of `ahead` is a day ahead.

@@ -122,6 +122,18 @@ impl Service for QueueService {
         true
     }
 
+    fn may_schedule(request: &ServiceMessage) -> bool {
+        matches!(
+            request,
+            ServiceMessage::Command(
+                Command::Put(_)
+                    | Command::Fail { .. }
+                    | Command::Release { .. }
+                    | Command::Pause { .. }
+            )
+        )
+    }
+
     fn adapt_to_older_members(request: &mut ServiceMessage) -> Result<(), Refusal> {
         match request {
             ServiceMessage::Query(query) | ServiceMessage::Command(Command::Look(query))

@@ -222,6 +222,10 @@ impl ShardedService for ShardRouter {
         (part(published), part(changes))
     }
 
+    fn missed_changes() -> Command {
+        Command::Refuse("ERR this member may have missed keyspace notifications".to_owned())
+    }
+
     fn is_called(name: &str, address: Option<&str>, given: &str) -> bool {
         let has_address = |address: &str| {
             address == given

@@ -184,13 +184,12 @@ impl<D: Protocol<Message = squall_replica::Message<Command>, Client = Dialect>> 
     }
 
     fn announce(&self, client: &Dialect, news: &Message<Command>, out: &mut Vec<u8>) {
-        let news = match (news, client.scope()) {
-            (Message::Client(news), _)
-            | (Message::LedGroups(news), KeyScope::Member)
-            | (Message::AllGroups(news), KeyScope::Store | KeyScope::Unknown) => news,
-            _ => return,
-        };
-        if client.is_subscribed() {
+        if let (Message::Client(news), _)
+        | (Message::LedGroups(news), KeyScope::Member)
+        | (Message::AllGroups(news), KeyScope::Store | KeyScope::Unknown) =
+            (news, client.scope())
+            && client.is_subscribed()
+        {
             self.inner.announce(client, &squall_replica::Message::Client(news.clone()), out);
         }
     }

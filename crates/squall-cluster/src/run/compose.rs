@@ -70,9 +70,19 @@ pub(super) fn render_compose_file(system: &System, args: &RunArgs) -> String {
              \"{name}\", \"--probe\", \"--listen\", \"{own}\"]\n      interval: 5s\n"
         ));
     }
+    push_workers(&mut text, system, args, inside[0]);
+    text.push_str("\nvolumes:\n");
+    (1..=count).for_each(|n| text.push_str(&format!("  n{n}:\n  n{n}-state:\n")));
+    text.truncate(text.trim_end().len());
+    text
+}
+
+/// Appends the demo workers, which reach each member on `port`.
+fn push_workers(text: &mut String, system: &System, args: &RunArgs, port: u16) {
+    let name = system.name;
     let workers =
         if system.worker.is_some() && !args.no_workers { workers::WORKER_COUNT } else { 0 };
-    let all: Vec<_> = (1..=count).map(|n| format!("http://n{n}:{}", inside[0])).collect();
+    let all: Vec<_> = (1..=args.node_count).map(|n| format!("http://n{n}:{port}")).collect();
     for worker in 1..=workers {
         text.push_str(&format!(
             "  worker-{worker}:\n    image: squall\n    restart: unless-stopped\n    read_only: \
@@ -81,8 +91,4 @@ pub(super) fn render_compose_file(system: &System, args: &RunArgs) -> String {
             all.join(",")
         ));
     }
-    text.push_str("\nvolumes:\n");
-    (1..=count).for_each(|n| text.push_str(&format!("  n{n}:\n  n{n}-state:\n")));
-    text.truncate(text.trim_end().len());
-    text
 }

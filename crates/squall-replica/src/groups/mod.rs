@@ -34,10 +34,11 @@ use squall_node::{
     ActorId, Ctx, Duration, FEATURE_LEVEL, Form, IncomingMessage, Input, Instant, Nested,
     NestingHost, Never, Node, Outgoing, Refusal, Sender, Token, View, Wire, code, scan_error,
 };
-use squall_raft::{Index, Term};
+use squall_raft::Term;
 
 pub use self::admin::voting_groups;
 pub use self::announcements::AnnouncementParts;
+use self::announcements::Delivered;
 use self::gather::ScatterGather;
 pub use self::injected_bug::InjectedBug;
 use self::lanes::ClientPipelines;
@@ -145,6 +146,9 @@ pub trait ShardedService: Service {
     /// Splits an announcement into its parts.
     fn split_announcement(announcement: Self::Message) -> AnnouncementParts<Self::Message>;
 
+    /// Returns the announcement that tells subscribers that they may have missed changes to keys.
+    fn missed_changes() -> Self::Message;
+
     /// Returns whether clients may refer to a member with this name and address as `given`.
     fn is_called(name: &str, address: Option<&str>, given: &str) -> bool;
 }
@@ -175,8 +179,7 @@ pub struct Groups<S: ShardedService> {
     open_counts: SortedMap<u16, u32>,
     /// The requests of this step for each local group, which it is given together.
     inboxes: Vec<Vec<(Sender, Word<S::Message>)>>,
-    /// The last entry of each group whose announcement has reached this member.
-    announced: SortedMap<u16, Index>,
+    delivered: SortedMap<u16, Delivered>,
     /// When this member last tried to transfer the leadership of each group.
     last_transfer_at: SortedMap<u16, Instant>,
     /// The latest known term and leader of each group.
@@ -221,7 +224,7 @@ impl<S: ShardedService> Groups<S> {
             leaving_since: SortedMap::new(),
             open_counts: SortedMap::new(),
             inboxes: Vec::new(),
-            announced: SortedMap::new(),
+            delivered: SortedMap::new(),
             last_transfer_at: SortedMap::new(),
             leaders: SortedMap::new(),
             me: ActorId(0),
@@ -758,7 +761,7 @@ where
             leaving_since: self.leaving_since.clone(),
             open_counts: self.open_counts.clone(),
             inboxes: self.inboxes.clone(),
-            announced: self.announced.clone(),
+            delivered: self.delivered.clone(),
             last_transfer_at: self.last_transfer_at.clone(),
             leaders: self.leaders.clone(),
             me: self.me,

@@ -87,7 +87,7 @@ impl<S: ShardedService> Groups<S> {
         let identity = Identity { me, roster, members, incarnation };
         let node = Replicated::new(self.options.clone()).with_founders(founders);
         // Cluster clients subscribe on all members, and must receive each announcement only once.
-        let mut node = node.with_leader_only_announcements().with_buffered_announcements();
+        let mut node = node.with_buffered_announcements();
         if let Some(limit) = &self.memory_limit {
             node.share_memory_limit(limit.clone());
         }

@@ -96,6 +96,7 @@ impl<S: Service> Group<S> {
                 }
             }
             assert_eq!(senders.len(), 0, "an entry has a record for each of its requests");
+            self.buffer_announcement(index);
             self.maybe_start_digest(index, before_ms);
             self.restored.take_if(|restore| restore.end < index);
             self.sync_clock_to_state(ctx.now());

@@ -4,7 +4,7 @@
 use core::fmt;
 
 use squall_node::{Ctx, Duration, Instant};
-use squall_raft::{Index, Term, Timer};
+use squall_raft::{DiskSpaceStatus, Index, Term, Timer};
 
 use super::{Group, Replicated};
 use crate::message::Message;
@@ -220,14 +220,24 @@ impl<S: Service> Group<S> {
             && self.state.state.deadline().is_some_and(|due| due <= self.time_ms(now))
     }
 
+    /// Returns the time at which this leader must evaluate reads, if a deadline has passed that
+    /// full disks keep out of the log.
+    pub(super) fn unlogged_time_ms(&self, ctx: &Ctx<'_, Replicated<S>>) -> Option<u64> {
+        if !S::State::READS_ON_TIME || !self.is_low_on_space() {
+            return None;
+        }
+        let due_ms = self.state.state.deadline()?;
+        Some(self.time_with_downtime_ms(ctx)).filter(|time_ms| due_ms <= *time_ms)
+    }
+
     /// Proposes a tick if a deadline has passed, and returns the index that a new read must wait
     /// for. Returns zero if no tick is needed or it cannot be written, as on a full disk.
     pub(super) fn tick_for_read(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> Index {
         if let Some(restore) = self.restored {
             return restore.read_index();
         }
-        let readings = self.readings_for_read();
-        if !self.is_tick_due(ctx.now()) {
+        let readings = self.readings_for_read().unwrap_or(Index::ZERO);
+        if !self.is_tick_due(ctx.now()) || self.raft.free_space() == DiskSpaceStatus::None {
             return readings;
         }
         let time_ms = self.time_ms(ctx.now());

@@ -15,7 +15,7 @@ use squall_raft::{DiskSpaceStatus, EntryId, Index};
 use super::{Group, Replicated};
 use crate::clock_offsets::{ClockReading, DRIFT_MS_MAX, WALL_CLOCK};
 use crate::record::Event;
-use crate::service::{Priority, Service};
+use crate::service::Service;
 use crate::state::State;
 
 /// The feature level at which members can read the entry.
@@ -67,10 +67,12 @@ impl<S: Service> Group<S> {
             return;
         }
 
-        // A request that a full disk will refuse must not use up the reserved space.
+        // Readings use up reserved space, so only an admitted command with a deadline gets them.
         if self.clock.is_paused() {
             self.readings.mark_unverified();
-            if !S::may_free_space(request) || S::urgency(request) == Priority::Deferrable {
+            let is_full =
+                self.disk.is_nearly_full || self.raft.free_space() != DiskSpaceStatus::Enough;
+            if !S::may_schedule(request) || is_full && !S::may_free_space(request) {
                 return;
             }
         }
@@ -79,9 +81,22 @@ impl<S: Service> Group<S> {
 
     /// Returns the entry that a read must wait for, so that it sees no key that has expired during
     /// an outage. Reads do not wait while no entry can be committed.
-    pub(super) fn readings_for_read(&self) -> Index {
-        let can_commit = || self.raft.free_space() != DiskSpaceStatus::None;
-        self.unapplied_readings().filter(|_| can_commit()).unwrap_or(Index::ZERO)
+    pub(super) fn readings_for_read(&self) -> Option<Index> {
+        self.unapplied_readings().filter(|_| self.raft.free_space() != DiskSpaceStatus::None)
+    }
+
+    /// Returns the last entry with which this leader may have advanced the group clock, or zero.
+    pub(super) fn last_readings(&self) -> Index {
+        self.own_readings().filter(|index| *index <= self.applied).unwrap_or(Index::ZERO)
+    }
+
+    /// Returns the time on the group clock, plus the downtime that has yet to be applied to it.
+    pub(super) fn time_with_downtime_ms(&self, ctx: &Ctx<'_, Replicated<S>>) -> u64 {
+        let time_ms = self.time_ms(ctx.now());
+        if self.readings.verified_for.is_some() || self.own_clocks_if_counting(ctx).is_none() {
+            return time_ms;
+        }
+        time_ms + self.state.clock_offsets.clone().count_downtime(&self.read_clocks(ctx), time_ms)
     }
 
     /// Returns this machine's clocks if this member can log readings now. A simulated node has none.
@@ -118,9 +133,9 @@ impl<S: Service> Group<S> {
         }
 
         // If this fails, the next step tries again.
+        self.readings.mark_unverified();
         if let Some(entry) = self.propose_readings(ctx, own) {
             self.readings.entry = Some(entry);
-            self.readings.mark_unverified();
         }
     }
 
@@ -138,8 +153,8 @@ impl<S: Service> Group<S> {
         Some(entry)
     }
 
-    /// Returns the readings of all known clocks, the most reliable first: this machine's uptime,
-    /// those of the other voters, and the wall clock that a majority of them agrees on.
+    /// Returns the readings of all known clocks: the uptimes of this machine and of the other
+    /// voters, and the wall clock that a majority of them agrees on.
     fn read_clocks(&self, ctx: &Ctx<'_, Replicated<S>>) -> Vec<ClockReading> {
         let clocks_of = |member: ActorId| Some(ctx.cluster().clocks_of(member)?.at(ctx.now()));
         let voters = &self.raft.members().voters;

@@ -1,6 +1,7 @@
 //! The node that hosts a Raft member and serves client requests.
 
 mod admin;
+mod announcements;
 mod apply;
 mod batch;
 mod blocking;
@@ -39,6 +40,8 @@ use squall_node::{ActorId, Ctx, Duration, Input, Instant, Node, PeerHint, Sender
 use squall_raft::{EntryId, Index, Members, Raft, Term, Timer};
 
 use self::admin::Exports;
+use self::announcements::AnnouncementBuffer;
+pub(crate) use self::announcements::{AnnouncedEntry, Announcement};
 use self::batch::Batch;
 use self::blocking::BlockingRequests;
 pub use self::blocking::{TOPICS_MAX, WAIT_MAX, WAITS_MAX};
@@ -90,23 +93,13 @@ pub struct Replicated<S: Service> {
     initial: fn() -> S::State,
     /// The group's initial membership, or `None` for all members.
     founders: Option<Members>,
-    /// Whether followers also send announcements.
-    announces_always: bool,
-    /// The announcements that the host has yet to deliver, if it does that instead of this node.
-    announcements: Option<Vec<Announcement<S::Message>>>,
+    /// Whether the host delivers the announcements, instead of this node.
+    buffers_announcements: bool,
     /// Whether it serves stale reads only while it is cut off.
     guards_stale_reads: bool,
     memory_limit: Option<MemoryLimit>,
     /// `None` until everything that the disk holds is durable.
     group: Option<Group<S>>,
-}
-
-/// A notification about the entries from `first` to `last`.
-#[derive(Clone, Debug)]
-pub(crate) struct Announcement<M> {
-    pub(crate) first: Index,
-    pub(crate) last: Index,
-    pub(crate) message: M,
 }
 
 /// The state of a running member.
@@ -164,6 +157,8 @@ struct Group<S: Service> {
     last_space_probe: Instant,
     clock: GroupClock,
     readings: LoggedReadings,
+    /// Present if the host delivers the announcements.
+    announcements: Option<AnnouncementBuffer<S::Message>>,
     clients: Clients,
     blocking: BlockingRequests<S>,
     /// When the leader last shuffled the membership.
@@ -191,8 +186,7 @@ impl<S: Service> Replicated<S> {
             options,
             initial: S::initial,
             founders: None,
-            announces_always: true,
-            announcements: None,
+            buffers_announcements: false,
             guards_stale_reads: false,
             memory_limit: None,
             group: None,
@@ -212,13 +206,6 @@ impl<S: Service> Replicated<S> {
     #[must_use]
     pub fn with_founders(mut self, founders: Members) -> Self {
         self.founders = Some(founders);
-        self
-    }
-
-    /// Makes only the leader send the state's [announcements](State::announcement).
-    #[must_use]
-    pub const fn with_leader_only_announcements(mut self) -> Self {
-        self.announces_always = false;
         self
     }
 
@@ -268,11 +255,12 @@ impl<S: Service> Replicated<S> {
 
     /// Leaves the delivery of announcements to the host; see [`Replicated::take_announcements`].
     pub(crate) fn with_buffered_announcements(self) -> Self {
-        Self { announcements: Some(Vec::new()), ..self }
+        Self { buffers_announcements: true, ..self }
     }
 
     pub(crate) fn take_announcements(&mut self) -> Vec<Announcement<S::Message>> {
-        self.announcements.as_mut().map(core::mem::take).unwrap_or_default()
+        let buffer = self.group.as_mut().and_then(|group| group.announcements.as_mut());
+        buffer.map(|buffer| core::mem::take(&mut buffer.announcements)).unwrap_or_default()
     }
 
     /// Counts this group's state toward a limit that other groups may share.
@@ -291,24 +279,23 @@ impl<S: Service> Replicated<S> {
             group.shuffle_membership(ctx, every);
         }
         group.raft.exclude_from_recovery(&ctx.cluster().retired);
-        let (is_replaying, first) = (group.applied < group.replay_end, group.applied.next());
+        let is_replaying = group.applied < group.replay_end;
         group.make_progress(ctx, &self.options);
         if is_replaying {
             // A new leader may have removed entries that were never committed.
             group.replay_end = group.replay_end.min(group.raft.status().last.index);
         }
+
+        let mut has_news =
+            group.announcements.as_ref().is_some_and(|buffer| !buffer.announcements.is_empty());
         if let Some(news) = group.state.state.announcement()
             && !is_replaying
-            && (self.announces_always || group.raft.is_leader())
         {
-            let message = S::answer(news);
-            match &mut self.announcements {
-                Some(collected) => {
-                    collected.push(Announcement { first, last: group.applied, message });
-                }
-                None => ctx.announce(&Message::Client(message)),
-            }
-            // The followers' subscribers should not have to wait for the next heartbeat.
+            ctx.announce(&Message::Client(S::answer(news)));
+            has_news = true;
+        }
+        // The followers' subscribers should not have to wait for the next heartbeat.
+        if has_news {
             group.raft.broadcast_commit(ctx);
         }
     }
@@ -364,6 +351,7 @@ impl<S: Service> Replicated<S> {
             last_space_probe: ctx.now(),
             clock: GroupClock::new(ctx.now(), S::State::HAS_DEADLINES),
             readings: LoggedReadings::default(),
+            announcements: self.buffers_announcements.then(AnnouncementBuffer::new),
             clients: Clients::new(ctx.incarnation(), ctx.now()),
             blocking: BlockingRequests::new(),
             contact: self.guards_stale_reads.then(|| ContactTracker::new(ctx.now())),
@@ -604,8 +592,8 @@ where
 {
     fn clone(&self) -> Self {
         let (options, founders) = (self.options.clone(), self.founders.clone());
-        let (memory_limit, announcements) = (self.memory_limit.clone(), self.announcements.clone());
-        Self { options, founders, memory_limit, announcements, group: self.group.clone(), ..*self }
+        let memory_limit = self.memory_limit.clone();
+        Self { options, founders, memory_limit, group: self.group.clone(), ..*self }
     }
 }
 
@@ -646,6 +634,7 @@ where
             last_space_probe: self.last_space_probe,
             clock: self.clock,
             readings: self.readings,
+            announcements: self.announcements.clone(),
             clients: self.clients.clone(),
             blocking: self.blocking.clone(),
             contact: self.contact.clone(),

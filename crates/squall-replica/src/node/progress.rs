@@ -16,6 +16,10 @@ impl<S: Service> Group<S> {
         if self.raft.take_needs_restore() {
             self.begin_restore(ctx, options.raft.append_bytes);
             self.restored = None;
+            // Any entry that the snapshot replaces may have had an announcement.
+            if let Some(buffer) = &mut self.announcements {
+                buffer.previous = self.raft.snapshot().last.index;
+            }
         }
         self.run_clock_if_leader(ctx.now());
         self.propose_resume(ctx);

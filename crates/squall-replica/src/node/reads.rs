@@ -55,6 +55,7 @@ impl<S: Service> Group<S> {
             || S::State::KNOWS_OWNERS
             || self.restored.is_some()
             || self.is_tick_due(ctx.now())
+            || self.is_low_on_space()
         {
             return false;
         }
@@ -87,6 +88,7 @@ impl<S: Service> Group<S> {
             (self.raft.single_node_read_index(), &query, is_forwarded)
             && index.max(min_index).max(self.tick_for_read(ctx)) <= self.applied
             && self.state.last_request_id_by_hash(client_hash) <= request_id
+            && !self.is_low_on_space()
         {
             let answer = self.state.state.query_now(query);
             return self.reply(ctx, from, answer);
@@ -250,7 +252,7 @@ impl<S: Service> Group<S> {
                 {
                     Err(retryable_refusal(OVERTAKEN_BY_WRITE))
                 } else {
-                    S::State::query(view.get_or_insert_with(|| self.state.state.view()), &query)
+                    S::State::query(view.get_or_insert_with(|| self.view_for_reads(ctx)), &query)
                 };
                 *size += answer.as_ref().map_or(0, S::State::answer_bytes);
                 self.reply(ctx, from, answer);
@@ -264,15 +266,25 @@ impl<S: Service> Group<S> {
         }
     }
 
+    fn view_for_reads(&self, ctx: &Ctx<'_, Replicated<S>>) -> <S::State as State>::View {
+        let mut view = self.state.state.view();
+        if let Some(time_ms) = self.unlogged_time_ms(ctx) {
+            S::State::advance_view(&mut view, time_ms);
+        }
+        view
+    }
+
     /// Serves the reads whose read index has been applied.
     ///
     /// A forwarded read is sent back with its index if the follower has the entry, since the result
     /// may be large. It is also sent back if a later command from the same client has been applied
     /// here, since the follower can still read the state before that command.
     pub(super) fn serve_ready_reads(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) {
-        if self.ready_reads.is_empty() {
+        // Readings that took long to apply are outdated, and newer ones follow at once.
+        if self.ready_reads.is_empty() || self.readings_for_read().is_some() {
             return;
         }
+        let is_log_current = self.unlogged_time_ms(ctx).is_none();
         let later = self.ready_reads.split_off(&(self.applied.next(), 0));
         let mut own = Vec::new();
         for (index, number) in core::mem::replace(&mut self.ready_reads, later) {
@@ -280,9 +292,10 @@ impl<S: Service> Group<S> {
                 own.push(number);
                 continue;
             };
+            let index = index.max(self.last_readings());
             let (member, is_there) =
                 (reading.from, self.raft.is_committed_on(reading.from.actor, index));
-            if is_there
+            if is_there && is_log_current
                 || self.state.last_request_id(&reading.forward.id.owner.client) > reading.request_id
             {
                 self.take_pending_read(number);

@@ -3,10 +3,12 @@
 use squall_node::{AgreedTime, Duration, Instant, MachineClocks};
 
 use super::Runtime;
-use crate::clocks::{ClockSample, correct_wall_clock};
+use crate::clocks::{ClockSample, correct_wall_clock, set_needs_comparison};
 
 /// A sample that takes longer than this was interrupted, and is not comparable with the node's time.
 const SAMPLE_TIME_MAX: Duration = Duration::from_millis(5);
+/// The feature level from which members send samples.
+const SAMPLES_LEVEL: u32 = 5;
 
 impl Runtime<'_> {
     /// Checks whether the machine has slept or its wall clock was set. This precedes every turn, so
@@ -38,15 +40,22 @@ impl Runtime<'_> {
     /// Returns the clocks for the node, and corrects this member's wall clock by them.
     pub(super) fn compare_clocks(&mut self) -> Vec<Option<MachineClocks>> {
         let clocks = self.time.machines.at_start(self.options.me, self.peers.list.members.len());
-        let members = (0..clocks.len()).filter(|member| !self.peers.list.is_removed(*member));
+        let has_joined = |member: usize| {
+            member < self.peers.list.founders
+                || member == self.options.me
+                || self.directory.directory_ids[member] != 0
+        };
+        let members = (0..clocks.len())
+            .filter(|member| has_joined(*member) && !self.peers.list.is_removed(*member));
         let readings = members.map(|member| Some(clocks[member]?.unix_ms));
 
+        set_needs_comparison(self.peers.levels.common >= SAMPLES_LEVEL);
         if let Some(agreed) = AgreedTime::from_readings(readings)
             && let Some(own) = clocks[self.options.me]
-            && correct_wall_clock(own.unix_ms, agreed) != 0
+            && correct_wall_clock(own.unix_ms, agreed)
         {
-            let text = "warning: the members' clocks differ by more than a second; this member \
-                        uses the time that a majority has reached";
+            let text = "warning: the members' clocks differ by more than a second; deadlines \
+                        are measured from the time that a majority has reached";
             self.log(text.to_owned());
         }
         clocks

@@ -141,7 +141,10 @@ impl Runtime<'_> {
             .and_then(|()| self.admit_peer(hello));
         let is_of_cluster = hello.cluster == self.peers.cluster;
         match &greeted {
-            Ok(ConnectionRole::Member(_)) => self.log_refusal(hello.from as usize, ""),
+            Ok(ConnectionRole::Member(from)) => {
+                self.record_peer_clocks(from.index(), hello.notice.clocks);
+                self.log_refusal(from.index(), "");
+            }
             Err(why) if !why.is_empty() => {
                 send_refusal(&mut inbound.connection, why);
                 if is_of_cluster {
@@ -225,7 +228,6 @@ impl Runtime<'_> {
             self.record_incarnations().map_err(|error| error.to_string())?;
         }
         self.record_feature_levels(from, &hello.notice, true);
-        self.record_peer_clocks(from, hello.notice.clocks);
         self.drop_peer_connections(from);
         self.peers.heartbeats.record_message(from, self.now());
         Ok(ConnectionRole::Member(ActorId(hello.from)))

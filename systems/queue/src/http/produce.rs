@@ -90,6 +90,12 @@ async fn enqueue_task(
     shop.execute(Command::Put(Box::new(put))).await
 }
 
+/// Returns the milliseconds until a Unix time, so that a wrong clock starts no task early.
+fn delay_until(unix_ms: u64) -> Result<u64, Refusal> {
+    let now_ms = squall_tcp::earliest_unix_time()?.as_millis();
+    Ok(unix_ms.saturating_sub(u64::try_from(now_ms).unwrap_or(u64::MAX)))
+}
+
 impl NewTaskBody {
     fn into_put(self, headers: &HeaderMap, shop: &AppState) -> Result<Put, Error> {
         let wrong = |text: &str| Error::new(StatusCode::BAD_REQUEST, text);
@@ -121,7 +127,7 @@ impl NewTaskBody {
             tube: shop.tube.to_owned(),
             priority: task::parse_priority(priority)
                 .ok_or_else(|| wrong("priority must be high, normal or low"))?,
-            delay_ms: self.execute_at.map_or(0, |WholeNumber(at)| at.saturating_sub(now_ms())),
+            delay_ms: self.execute_at.map_or(Ok(0), |WholeNumber(at)| delay_until(at))?,
             lease_ms: settings.lease_ms,
             body: payload.get().as_bytes().into(),
             kind: self.kind.as_str().unwrap_or_default().to_owned(),

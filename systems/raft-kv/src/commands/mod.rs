@@ -14,8 +14,8 @@ use squall_node::Refusal;
 pub(crate) use self::keys::KeyPositions;
 pub use self::keys::command_keys;
 pub(crate) use self::request::{
-    Context, ParseResult, Request, SYNTAX_ERROR, arity_error, parse_integer, parse_with_seed,
-    parse_with_seed_and_protocol, parse_with_time, unix_ms,
+    Context, ParseResult, Request, SYNTAX_ERROR, arity_error, earliest_unix_ms, parse_integer,
+    parse_with_seed, parse_with_seed_and_protocol, parse_with_time, unix_ms,
 };
 use crate::operations::Reply;
 use crate::store::{self, Database, Store};

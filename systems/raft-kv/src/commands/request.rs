@@ -80,6 +80,17 @@ pub(crate) fn unix_ms() -> i64 {
     i64::try_from(now.as_millis()).unwrap_or(i64::MAX)
 }
 
+/// Returns the Unix time in milliseconds from which an absolute expiry time is measured.
+pub(crate) fn earliest_unix_ms() -> Result<i64, String> {
+    #[cfg(feature = "doors")]
+    return match squall_tcp::earliest_unix_time() {
+        Ok(now) => Ok(i64::try_from(now.as_millis()).unwrap_or(i64::MAX)),
+        Err(refusal) => Err(format!("CLUSTERDOWN {}", refusal.text)),
+    };
+    #[cfg(not(feature = "doors"))]
+    Ok(unix_ms())
+}
+
 pub(crate) fn parse_integer(text: &[u8]) -> Result<i64, String> {
     parse_i64(text).ok_or_else(|| "ERR value is not an integer or out of range".to_owned())
 }

@@ -267,13 +267,21 @@ impl Protocol for Redis {
     }
 
     fn announce(&self, client: &Dialect, news: &Message<Command>, out: &mut Vec<u8>) {
-        if let Message::Client(Command::Values(messages)) = news {
-            client.subscriptions.write_matching_messages(messages, client.is_resp3, out);
+        match news {
+            Message::Client(Command::Values(messages)) => {
+                client.subscriptions.write_matching_messages(messages, client.is_resp3, out);
+            }
+            Message::Client(Command::Refuse(text)) if client.subscriptions.has_notifications() => {
+                write_reply(out, Reply::Error(text), client.is_resp3);
+            }
+            _ => {}
         }
     }
 
     fn may_have_subscribers(&self, news: &Message<Command>) -> bool {
-        let Message::Client(Command::Values(messages)) = news else { return false };
+        let Message::Client(Command::Values(messages)) = news else {
+            return matches!(news, Message::Client(Command::Refuse(_)));
+        };
         messages.iter().step_by(2).flatten().any(|channel| subscribers::may_be_subscribed(channel))
     }
 

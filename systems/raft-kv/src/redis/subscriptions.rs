@@ -11,6 +11,8 @@ use crate::store::{PATTERN_BYTES_MAX, matches};
 /// is matched against each of them.
 const CHANNELS_MAX: usize = 100_000;
 const PATTERNS_MAX: usize = 1_000;
+/// The start of the channels of keyspace notifications.
+const NOTIFICATION_PREFIX: &[u8] = b"__key";
 
 /// The channels and patterns that a connection subscribes to.
 #[derive(Debug, Default)]
@@ -40,6 +42,13 @@ impl Subscriptions {
 
     pub(super) fn count(&self) -> usize {
         self.channels.len() + self.patterns.len()
+    }
+
+    /// Returns whether any subscription may match a keyspace notification.
+    pub(super) fn has_notifications(&self) -> bool {
+        let is_notification = |name: &Vec<u8>| name.starts_with(NOTIFICATION_PREFIX);
+        self.channels.iter().chain(&self.patterns).any(is_notification)
+            || self.patterns.iter().any(|pattern| pattern.starts_with(b"*"))
     }
 
     /// Returns the reply to a subscription command, or to a command that is not allowed while
@@ -153,7 +162,7 @@ impl Subscriptions {
 /// Returns whether a command subscribes to a channel or pattern for keyspace notifications.
 pub(super) fn subscribes_to_notifications(name: &str, args: &[&[u8]]) -> bool {
     matches!(name, "subscribe" | "psubscribe")
-        && args.iter().any(|channel| channel.starts_with(b"__key"))
+        && args.iter().any(|channel| channel.starts_with(NOTIFICATION_PREFIX))
 }
 
 /// Writes the first `parts` of a push message, which the caller completes with `more` elements.

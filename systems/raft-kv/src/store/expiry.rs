@@ -1,13 +1,15 @@
 //! Commands that set or read a key's expiry.
 //!
 //! The group has its own clock, but clients may specify a Unix timestamp. The member that receives
-//! the command therefore uses its local clock to convert the timestamp into a duration.
+//! the command therefore uses the members' wall clocks to convert the timestamp into a duration.
 
 use squall_node::Refusal;
 
 use super::deadlines::Deadline;
 use super::{Database, not_a_request_error};
-use crate::commands::{CommandSpec, ParseResult, Request, SYNTAX_ERROR, parse_integer, unix_ms};
+use crate::commands::{
+    CommandSpec, ParseResult, Request, SYNTAX_ERROR, earliest_unix_ms, parse_integer, unix_ms,
+};
 use crate::message::Command;
 use crate::operations::{Change, ExpireCondition, Expiry, Query};
 
@@ -60,14 +62,19 @@ impl TimeUnit {
         })
     }
 
-    /// Converts a time argument to an expiry, or returns `None` on overflow.
-    fn to_expiry(self, time: i64) -> Option<Expiry> {
-        let ms = if self.in_seconds { time.checked_mul(1_000)? } else { time };
-        let now_ms = unix_ms();
-        let unix_ms = if self.is_absolute { ms } else { ms.checked_add(now_ms)? };
-        let since_now = |ms: i64| u64::try_from(ms).unwrap_or(0);
-        let ms = since_now(if self.is_absolute { ms.saturating_sub(now_ms) } else { ms });
-        Some(Expiry::After { ms, unix_ms: since_now(unix_ms) })
+    /// Converts a time argument of the command `name` to an expiry.
+    fn to_expiry(self, name: &str, time: i64) -> Result<Expiry, String> {
+        let overflow = || expire_time_error(name);
+        let time_ms =
+            if self.in_seconds { time.checked_mul(1_000).ok_or_else(overflow)? } else { time };
+        let (ms, unix_ms) = if self.is_absolute {
+            (time_ms.saturating_sub(earliest_unix_ms()?), time_ms)
+        } else {
+            (time_ms, time_ms.checked_add(unix_ms()).ok_or_else(overflow)?)
+        };
+
+        let not_negative = |ms: i64| u64::try_from(ms).unwrap_or(0);
+        Ok(Expiry::After { ms: not_negative(ms), unix_ms: not_negative(unix_ms) })
     }
 }
 
@@ -84,7 +91,7 @@ fn expire_time_error(name: &str) -> String {
 /// Parses a time argument that must be positive.
 fn parse_positive_expiry(name: &str, unit: TimeUnit, time: &[u8]) -> Result<Expiry, String> {
     let time = Some(parse_integer(time)?).filter(|&time| time > 0);
-    time.and_then(|time| unit.to_expiry(time)).ok_or_else(|| expire_time_error(name))
+    unit.to_expiry(name, time.ok_or_else(|| expire_time_error(name))?)
 }
 
 /// Parses `SET key value [NX|XX] [GET] [KEEPTTL|EX seconds|PX …|EXAT …|PXAT …]`.
@@ -157,7 +164,7 @@ fn parse_expire(request: &Request<'_>) -> ParseResult {
         _ => ExpireCondition::Always,
     };
     let unit = TimeUnit { in_seconds: !name.starts_with('p'), is_absolute: name.ends_with("at") };
-    let expiry = unit.to_expiry(parse_integer(time)?).ok_or_else(|| expire_time_error(name))?;
+    let expiry = unit.to_expiry(name, parse_integer(time)?)?;
     Ok(Command::Change(Change::Expire { key: key.to_vec(), expiry, when }))
 }
 

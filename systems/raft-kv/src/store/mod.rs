@@ -331,6 +331,10 @@ impl State for Store {
         self.clone()
     }
 
+    fn advance_view(view: &mut Self, time_ms: u64) {
+        view.databases_mut().for_each(|database| database.deadlines.advance_clock(time_ms));
+    }
+
     fn query(view: &Self, question: &Query) -> Result<Command, Refusal> {
         view.execute_query(question)
     }

@@ -214,6 +214,30 @@ fn read_after_expiry_does_not_find_the_key() {
     assert_eq!(member.response_to(late), Some(Ok(Command::Value(None))));
 }
 
+#[test]
+fn an_expired_key_is_not_read_while_the_disks_are_full() {
+    let mut member = Member::start();
+    member.run_ticks(200);
+    let (key, value) = (b"k".to_vec(), b"v".to_vec());
+    let expiry = Expiry::After { ms: 1_000, unix_ms: 0 };
+    member.send_request(Command::Change(Change::Set {
+        key,
+        value,
+        only_if: None,
+        expiry,
+        gives_old: false,
+    }));
+    member.run_ticks(5);
+    member.peer_capacity = member.last_sent;
+
+    for (ticks, value) in [(60, Some(b"v".to_vec())), (60, None)] {
+        member.run_ticks(ticks);
+        let read = member.send_request(Command::Get(b"k".to_vec()));
+        member.run_ticks(5);
+        assert_eq!(member.response_to(read), Some(Ok(Command::Value(value))));
+    }
+}
+
 /// A request that is waiting for its member's sync is forwarded later, even if the leader was
 /// unreachable when it arrived. Until then, it must not fail with a definite error.
 #[test]

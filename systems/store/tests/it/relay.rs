@@ -3,9 +3,11 @@
 use std::sync::Arc;
 
 use squall_disk::{MemoryDevice, Store};
+use squall_node::binary::{put_bytes, put_u64};
 use squall_node::{
-    ActorId, Driver, DriverInput, Duration, Effect, Effects, EventNo, Identity, IncomingMessage,
-    Instant, Lineage, Moment, PeerHint, Refusal, Roster, Rules, Timers, Wire, scan_error,
+    ActorId, Driver, DriverInput, Duration, Effect, Effects, EventNo, Form, Identity,
+    IncomingMessage, Instant, Lineage, Moment, PeerHint, Refusal, Roster, Rules, Timers, Wire,
+    scan_error,
 };
 use squall_raft_kv::message::Command;
 use squall_replica::Options;
@@ -29,6 +31,8 @@ struct Relay {
     attempts: Vec<Attempt>,
     /// The client's responses, with the numbers of their requests.
     responses: Vec<(u64, Result<Command, Refusal>)>,
+    /// What the subscribers that follow every group were sent.
+    notifications: Vec<Command>,
 }
 
 impl Relay {
@@ -51,6 +55,7 @@ impl Relay {
             request_count: 0,
             attempts: Vec::new(),
             responses: Vec::new(),
+            notifications: Vec::new(),
         };
         relay.step(DriverInput::Start);
         relay.tick();
@@ -76,6 +81,7 @@ impl Relay {
                         (Ok(Message::Client(response)), Some(number)) => {
                             self.responses.push((number, Ok(response)));
                         }
+                        (Ok(Message::AllGroups(news)), None) => self.notifications.push(news),
                         (Ok(Message::Within { word, .. }), _) => {
                             self.attempts.push((sent.to, word.msg_id.expect("an ID")));
                         }
@@ -119,6 +125,25 @@ impl Relay {
         response.encode(&mut body);
         let word = EncodedMessage { msg_id: None, in_reply_to: Some(id), name, form, body };
         self.deliver(peer, None, &Message::Within { group: 0, word });
+    }
+
+    /// Delivers a leader's announcement of the entry at `index`, and returns its contents.
+    fn announce(&mut self, previous: u64, index: u64) -> Command {
+        let key = format!("k{index}").into_bytes();
+        let news = Command::Values(vec![Some(b"__keyevent@0__:set".to_vec()), Some(key)]);
+        let (mut body, mut encoded) = (Vec::new(), Vec::new());
+        news.encode(&mut encoded);
+        put_u64(&mut body, index);
+        put_u64(&mut body, index);
+        body.push(1);
+        put_bytes(&mut body, news.name().as_bytes());
+        put_bytes(&mut body, &encoded);
+        put_u64(&mut body, previous);
+
+        let (name, form) = ("announcement".into(), Form::Binary);
+        let word = EncodedMessage { msg_id: None, in_reply_to: None, name, form, body };
+        self.deliver(PEERS[0], None, &Message::Within { group: 0, word });
+        news
     }
 
     fn lose(&mut self, peer: ActorId) {
@@ -192,4 +217,20 @@ fn a_read_waits_for_a_write_that_several_members_have() {
     let [read] = relay.take_attempts();
     relay.answer(read, &value("new"));
     assert_eq!(relay.responses, [(1, Ok(Command::Done(true))), (2, Ok(value("new")))]);
+}
+
+#[test]
+fn subscribers_get_each_notification_once_and_an_error_for_a_gap() {
+    let mut relay = Relay::start();
+    let first = relay.announce(3, 10);
+    let second = relay.announce(10, 12);
+    // A new leader repeats an entry, and the announcement of entry 15 is lost.
+    relay.announce(10, 12);
+    let last = relay.announce(15, 17);
+
+    let [one, two, Command::Refuse(error), three] = &relay.notifications[..] else {
+        panic!("{:?}", relay.notifications)
+    };
+    assert_eq!([one, two, three], [&first, &second, &last]);
+    assert!(error.contains("missed keyspace notifications"), "{error}");
 }

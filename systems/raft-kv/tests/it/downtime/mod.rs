@@ -158,7 +158,7 @@ fn inject_fault(cluster: &mut Machines, random: &mut Random) {
         3 => cluster.machines[0].wall_error_ms = (random.below(3).cast_signed() - 1) * DAY_MS,
         4 => {
             cluster.latency_ms =
-                [0, 0, 60, 150][usize::try_from(random.below(4)).expect("it is small")]
+                [0, 0, 60, 150][usize::try_from(random.below(4)).expect("it is small")];
         }
         5 => {
             (0..3).for_each(|at| cluster.reboot(at));
