@@ -12,6 +12,7 @@ const DISTINCT_PREFIX_BYTES_MIN: usize = 4;
 /// A truncated key is masked if this much follows its prefix.
 const TRUNCATED_BYTES_MIN: usize = 4;
 const GENERATED_BYTES_MIN: usize = 8;
+const KEY_BYTES_MIN: usize = 16;
 const RANDOM_BYTES_MIN: usize = 20;
 
 /// The characters that follow a prefix.
@@ -49,7 +50,7 @@ const FORMATS: &[(&[&str], Alphabet, usize)] = &[
     (&["AKIA", "ASIA", "ABIA", "ACCA"], Uppercase, 16),                  // AWS
     (&["A3T"], Uppercase, 17),                                           // AWS
     (&["ABSK", "bedrock-api-key-"], Base64, 28),                         // AWS Bedrock
-    (&["7Q~", "8Q~"], Tilde, 31),                                        // Azure
+    (&["Q~"], Tilde, 31),                                                // Azure
     (&[".webhook.office.com/webhookb2/"], Path, 32),                     // Azure, for Teams
     (&["xkeysib-"], Base64Url, 64),                                      // Brevo
     (&["CLOJARS_"], Alphanumeric, 60),                                   // Clojars
@@ -74,7 +75,7 @@ const FORMATS: &[(&[&str], Alphabet, usize)] = &[
     (&["glagent-", "gloas-", "glsoat-", "GR1348941"], Dotted, 16),       // GitLab
     (&["AIza"], Base64Url, 30),                                          // Google
     (&["ya29.", "GOCSPX-"], Dotted, 20),                                 // Google
-    (&["glsa_", "glc_"], Dotted, 32),                                    // Grafana
+    (&["glsa_", "glc_"], Base64, 32),                                    // Grafana
     (&["eyJrIjoi"], Base64, 32),                                         // Grafana
     (&["gsk_"], Alphanumeric, 32),                                       // Groq
     (&[".atlasv1."], Dotted, 32),                                        // HashiCorp Terraform
@@ -103,7 +104,7 @@ const FORMATS: &[(&[&str], Alphabet, usize)] = &[
     (&["rubygems_"], Hexadecimal, 32),                                   // RubyGems
     (&["tk-us-"], Base64Url, 48),                                        // Scalingo
     (&["SG."], Dotted, 40),                                              // SendGrid
-    (&["sntrys_", "sntryu_"], Dotted, 32),                               // Sentry
+    (&["sntrys_", "sntryu_"], Base64, 32),                               // Sentry
     (&["shippo_live_", "shippo_test_"], Hexadecimal, 40),                // Shippo
     (&["shpat_", "shpss_", "shpca_", "shppa_"], Alphanumeric, 24),       // Shopify
     (&["xoxb-", "xoxp-", "xoxa-", "xoxr-", "xoxs-"], Base64Url, 10),     // Slack
@@ -112,7 +113,8 @@ const FORMATS: &[(&[&str], Alphabet, usize)] = &[
     (&["sgp_"], Base64Url, 40),                                          // Sourcegraph
     (&["sq0atp-", "sq0csp-"], Base64Url, 20),                            // Square
     (&["EAAA"], Base64Url, 60),                                          // Square
-    (&["sk_live_", "sk_test_", "rk_live_", "rk_test_"], Alphanumeric, 10), // Stripe
+    (&["sk_live_", "sk_test_", "sk_prod_"], Alphanumeric, 10),           // Stripe
+    (&["rk_live_", "rk_test_", "rk_prod_"], Alphanumeric, 10),           // Stripe
     (&["whsec_"], Alphanumeric, 20),                                     // Stripe
     (&["sbp_", "sb_secret_"], Base64Url, 30),                            // Supabase
     (&["tskey-"], Base64Url, 20),                                        // Tailscale
@@ -165,7 +167,10 @@ pub(super) fn match_at(text: &str, at: usize, earliest: usize) -> Option<Range<u
         if !rest[0].is_ascii_alphanumeric() {
             let own = before[earliest..].iter().rev().take_while(|byte| Base64Url.contains(**byte));
             start -= own.count();
-        } else if prefix.len() < DISTINCT_PREFIX_BYTES_MIN && continues_word(before) {
+        } else if prefix.len() < DISTINCT_PREFIX_BYTES_MIN
+            && prefix.bytes().all(|byte| byte != b'~')
+            && continues_word(before)
+        {
             return None;
         }
 
@@ -211,9 +216,25 @@ pub(super) fn looks_random(value: &str) -> bool {
         && alternates(value)
 }
 
+/// Returns whether a word is probably a key, given that a name near it suggests one. Identifiers in
+/// code are not, and neither are UUIDs.
+pub(super) fn looks_like_key(word: &str) -> bool {
+    let is_hexadecimal = word.bytes().all(|byte| byte.is_ascii_hexdigit());
+    let is_uuid = word.len() == 36 && word.split('-').map(str::len).eq([8, 4, 4, 4, 12]);
+    word.len() >= KEY_BYTES_MIN
+        && word.bytes().all(|byte| Base64.contains(byte))
+        && looks_generated(word)
+        && !is_uuid
+        && (is_hexadecimal || class_runs(word) * 3 >= word.len())
+}
+
 /// Returns whether capitals, small letters and digits alternate more often than in camelCase.
 fn alternates(value: &str) -> bool {
+    value.len() >= RANDOM_BYTES_MIN && class_runs(value) * 20 >= value.len() * 9
+}
+
+/// Counts the runs of capitals, of digits and of other characters.
+fn class_runs(value: &str) -> usize {
     let class = |byte: &u8| (byte.is_ascii_uppercase(), byte.is_ascii_digit());
-    let runs = value.as_bytes().chunk_by(|one, next| class(one) == class(next)).count();
-    value.len() >= RANDOM_BYTES_MIN && runs * 20 >= value.len() * 9
+    value.as_bytes().chunk_by(|one, next| class(one) == class(next)).count()
 }

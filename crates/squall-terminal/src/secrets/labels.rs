@@ -4,13 +4,21 @@ use std::ops::Range;
 
 use super::MASK;
 use super::dictionary::EMBEDDED_BYTES_MIN;
-use super::formats::looks_generated;
-use super::names::{Certainty, classify, find_secret_name};
+use super::formats::{looks_generated, looks_like_key};
+use super::names::{Certainty, classify, find_secret_name, split_name};
 
-/// Every name that [`classify`] accepts in a text contains one of these.
-pub(super) const TERM_STARTS: [&str; 12] = [
-    "auth", "cookie", "cred", "dsn", "jwt", "key", "pass", "pepper", "pwd", "salt", "secret", "tok",
+/// Every name that [`classify`] accepts in a text contains one of these, and so do the
+/// [`QUERY_NAMES`].
+pub(super) const TERM_STARTS: [&str; 14] = [
+    "appid", "auth", "cookie", "cred", "dsn", "jwt", "key", "pass", "pepper", "pwd", "salt",
+    "secret", "sig", "tok",
 ];
+/// The last words of the parameters that hold a key in a URL, but are ordinary names elsewhere.
+const QUERY_NAMES: [&str; 4] = ["appid", "key", "sig", "signature"];
+/// In prose, a key follows its name within this many words, as in `API key provided: VALUE`.
+const PROSE_WORDS_MAX: usize = 2;
+/// A longer word is not examined as a part of a name, or as prose.
+const PROSE_WORD_BYTES_MAX: usize = 16;
 /// Only so much of a longer value is masked.
 const VALUE_BYTES_MAX: usize = 4_096;
 /// A shorter value of an ambiguous name is probably an id or a counter.
@@ -107,6 +115,49 @@ pub(super) fn value_after(text: &str, name: Range<usize>) -> Option<(Range<usize
     let may_be_code = after.starts_with([',', ')']) || word.contains('.');
     let is_exact = is_tight && !may_be_code && find_secret_name(word) != Some(word.len());
     Some((start..start + word.len(), if is_exact { Syntax::Exact } else { Syntax::Loose }))
+}
+
+/// Returns the key that follows the name at this range in a URL's query, in prose or in XML.
+pub(super) fn key_near(text: &str, name: Range<usize>) -> Option<Range<usize>> {
+    let (before, rest) = (&text.as_bytes()[..name.start], &text[name.end..]);
+    let word_at = |start: usize| {
+        let is_own = |byte: &u8| is_base64(*byte) || is_in_name(*byte);
+        start..start + text[start..].bytes().take(VALUE_BYTES_MAX).take_while(is_own).count()
+    };
+
+    if matches!(before.last(), Some(b'?' | b'&')) && rest.starts_with('=') {
+        let value = word_at(name.end + 1);
+        let last = split_name(&text[name]).pop()?;
+        let is_key = QUERY_NAMES.contains(&last.as_str()) && looks_like_key(&text[value.clone()]);
+        return is_key.then_some(value);
+    }
+
+    // Only a space or a tag leads from a name to prose.
+    let gap = rest.bytes().take(3).take_while(|byte| b": >".contains(byte)).count();
+    if !rest[..gap].contains([' ', '>']) {
+        return None;
+    }
+    let mut word = word_at(name.end + gap);
+    for _ in 0..PROSE_WORDS_MAX {
+        let after = &text[word.end..];
+        let gap = [": ", " "].into_iter().find(|gap| after.starts_with(gap));
+        match gap.filter(|_| word.len() < PROSE_WORD_BYTES_MAX) {
+            Some(gap) => word = word_at(word.end + gap.len()),
+            None => break,
+        }
+    }
+    if !looks_like_key(&text[word.clone()]) {
+        return None;
+    }
+
+    // The previous word may tell an `API key` from a `cache key`.
+    let previous = before.strip_suffix(b" ").map_or(0, |before| {
+        let letters = before.iter().rev().take(PROSE_WORD_BYTES_MAX);
+        1 + letters.take_while(|byte| byte.is_ascii_alphabetic()).count()
+    });
+    let certainty = classify(&text[name.start - previous..name.end])?;
+    let is_map_key = text[name].eq_ignore_ascii_case("key") && certainty == Certainty::Likely;
+    (!is_map_key).then_some(word)
 }
 
 /// Returns the length of a string that ends with this quote, or is truncated, on the same line.

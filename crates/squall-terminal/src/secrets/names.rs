@@ -50,6 +50,7 @@ const TERMS: &[(&str, [Rule; 3])] = &[
     ("cred",         [Never, Never,  Part]),
     ("credential",   [Part,  Ending, Part]),
     ("credentials",  [Part,  Ending, Part]),
+    ("creds",        [Word,  Last,   Part]),
     ("crypt",        [Never, Never,  Part]),
     ("dsn",          [Never, Last,   Part]),
     ("hook",         [Never, Never,  Part]),
@@ -139,6 +140,12 @@ pub(super) fn classify(name: &str) -> Option<Certainty> {
 
     // A bare `key` is that of a map.
     let is_key = *last == "key" && !others.is_empty();
+    let is_purpose_key =
+        |pair: &[&str]| PURPOSES.contains(&pair[0]) && ["key", "keys"].contains(&pair[1]);
+    if !is_key && !SETTINGS.contains(last) && words.windows(2).any(is_purpose_key) {
+        // The rest of the name may select a key, as `STAGING` does, or describe it.
+        return Some(Certainty::Likely);
+    }
     if SETTINGS.contains(last) || !is_key && !suggests_secret(Use::Value, name, &words) {
         return None;
     }

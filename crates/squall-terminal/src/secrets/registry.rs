@@ -12,9 +12,9 @@ use std::sync::{Arc, LazyLock, PoisonError, RwLock, RwLockReadGuard, RwLockWrite
 use percent_encoding::percent_decode_str;
 
 use super::dictionary::{Dictionary, EMBEDDED_BYTES_MIN, is_plain};
-use super::formats::{looks_generated, looks_random};
+use super::formats::{looks_generated, looks_like_key, looks_random};
 use super::labels::{self, Syntax, TOKEN_BYTES_MIN, is_placeholder};
-use super::names::{Certainty, classify, is_session_or_token, split_name};
+use super::names::{Certainty, classify, is_session_or_token, mentions_secret, split_name};
 use super::{references, search, source};
 
 /// Further values are masked only by their names and shapes.
@@ -177,6 +177,11 @@ impl Registry {
     fn add_embedded(&mut self, text: &str, variable: Option<&str>) {
         let mut found = find_keys(text);
 
+        // The key may be only a part of the value, as in a webhook's URL.
+        if variable.is_some_and(mentions_secret) && !is_path(text) {
+            found.extend(text.split([' ', ',', '/']).filter(|part| looks_like_key(part)));
+        }
+
         let is_separator = |letter: char| letter.is_whitespace() || "\"';&?".contains(letter);
         let mut label = "";
         for word in text.split(is_separator).filter(|word| !["", "="].contains(word)) {
@@ -193,6 +198,9 @@ impl Registry {
             let pairs = word.split_once('=').into_iter().chain([(label, word)]);
             let secrets = pairs.filter(|(name, value)| is_secret_argument(name, value));
             found.extend(secrets.map(|(_, value)| value));
+
+            // MySQL's client takes a password without a space.
+            found.extend(word.strip_prefix("-p").filter(|password| looks_like_key(password)));
 
             let is_key = text.starts_with('{') || word.ends_with(['=', ':']);
             if word != ":" {
@@ -243,6 +251,15 @@ fn is_flag(word: &str) -> bool {
 
 /// A flag such as `--token bucket` selects a behavior.
 fn is_secret_argument(name: &str, value: &str) -> bool {
+    // These flags of curl, redis-cli and others have further meanings, so the value decides.
+    match name {
+        "-u" | "--user" => {
+            return value.split_once(':').is_some_and(|(_, password)| looks_generated(password));
+        }
+        "-a" | "-p" | "--key" => return looks_like_key(value) && !is_path(value),
+        _ => {}
+    }
+
     let is_choice = is_plain(value) && classify(name) == Some(Certainty::Likely);
     !value.starts_with('-') && !is_choice && has_secret_name(name, value)
 }

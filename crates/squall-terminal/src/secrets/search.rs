@@ -112,18 +112,19 @@ impl Search<'_> {
         let start = at - before.iter().rev().take_while(|byte| is_in_name(**byte)).count();
         self.name_end = at + rest.iter().take_while(|byte| is_in_name(**byte)).count();
 
-        // Most lines of a trace have this name, which is never that of a secret.
-        let name = &self.text[start..self.name_end];
-        if name == "key" {
+        // Most lines of a trace have this name, which is then that of a map's key.
+        let range = start..self.name_end;
+        let name = &self.text[range.clone()];
+        if name == "key" && self.text[range.end..].starts_with('"') {
             return;
         }
 
-        let Some((value, syntax)) = labels::value_after(self.text, start..self.name_end) else {
-            return;
-        };
-        match labels::judge(name, &self.text[value.clone()], syntax) {
-            Some(Certainty::Likely) if is_session_or_token(name) && (self.is_in_course)() => {}
-            Some(_) => {
+        let attached = labels::value_after(self.text, range.clone()).and_then(|(value, syntax)| {
+            Some((labels::judge(name, &self.text[value.clone()], syntax)?, value))
+        });
+        match attached.or_else(|| Some((Certainty::Likely, labels::key_near(self.text, range)?))) {
+            Some((Certainty::Likely, _)) if is_session_or_token(name) && (self.is_in_course)() => {}
+            Some((_, value)) => {
                 self.label_end = value.end;
                 self.found.push(value);
             }

@@ -62,6 +62,49 @@ fn values_are_masked_by_their_names() {
 }
 
 #[test]
+fn keys_are_masked_in_prose_queries_and_headers() {
+    for key in [made_up(24), "0a1b".repeat(10)] {
+        for text in [
+            "Authorization: Token @",
+            "authorization: ApiKey @",
+            "Using API key @ now",
+            "Incorrect API key provided: @.",
+            "the password is @",
+            "<apiKey>@</apiKey>",
+            "GET /v1?key=@&q=1",
+            "GET /?q=1&appid=@",
+            "/file?X-Amz-Signature=@",
+            "API_KEY_STAGING=@",
+        ] {
+            assert_eq!(mask(&text.replace('@', &key)), text.replace('@', MASK));
+        }
+        for text in ["read key @", "cache key: @", "fencing token @", "signal @", "{\"key\":\"@\"}"]
+        {
+            let text = text.replace('@', &key);
+            assert_eq!(mask(&text), text);
+        }
+    }
+}
+
+#[test]
+fn keys_are_found_in_arguments_and_in_parts_of_variables() {
+    let key = |number: usize| {
+        format!("{number}{}", made_up(17 + number).chars().rev().collect::<String>())
+    };
+    register_command(&format!(
+        "curl -u admin:{} && mysql -p{} && cli -a {}",
+        key(1),
+        key(2),
+        key(3)
+    ));
+    register_variable("WEBHOOK_URL", &format!("https://hooks.test/in/{}", key(4)));
+    register_variable("SERVICE_CREDS", &key(5));
+
+    assert_eq!(mask(&format!("admin:{}", key(1))), MASK);
+    (2..=5).for_each(|number| assert_eq!(mask(&key(number)), MASK, "{number}"));
+}
+
+#[test]
 fn ordinary_text_and_code_are_kept() {
     for text in [
         "task-0123456789abcdef0123456789 on disk-full",
