@@ -66,6 +66,15 @@ fn a_worker_whose_lease_has_expired_cannot_end_the_next_attempt() {
 }
 
 #[test]
+fn another_worker_cannot_end_a_first_attempt() {
+    let (_cluster, queue) = start_single_member("queue", "/stats");
+    let path = format!("/complete/{}", add_task(queue));
+    take_task(queue, "current", 600_000);
+    let complete = |worker: &str| post(queue, &path, &json!({ "workerId": worker })).0;
+    assert_eq!([complete("from-before-a-restore"), complete("current")], [409, 200]);
+}
+
+#[test]
 fn a_report_needs_no_lease_while_none_has_expired() {
     let (_cluster, queue) = start_single_member("queue", "/stats");
     let id = add_task(queue);
@@ -94,6 +103,8 @@ fn a_schedule_that_cannot_be_honored_is_refused() {
     for time in [5_000_u64, 1_900_000_000, 1_900_000_000_000_000, 1_900_000_000_000_000_000] {
         assert_eq!(add("executeAt", json!(time)).0, 400, "{time}");
     }
+    let (_, refusal) = add("executeAt", json!("2030-01-01T00:00:00Z"));
+    assert!(refusal["error"].as_str().unwrap().contains("milliseconds"), "{refusal}");
     assert_eq!(add("options", json!({ "delay": 5_000 })).0, 400);
     assert_eq!(post(queue, "/task?delay=5", &json!({ "type": "a", "payload": 1 })).0, 400);
     assert_eq!(send(queue, "GET /stats", "").unwrap().1["pending"], 0);
@@ -115,7 +126,8 @@ fn a_requeue_does_not_run_a_scheduled_task_early() {
     post(queue, "/task", &json!({ "type": "now", "payload": 1, "maxRetries": 1 }));
     post(queue, "/fail/task-2", &json!({ "lease": take_task(queue, "w", 600_000) }));
 
-    let requeue = |id: &str| send(queue, &format!("POST /dlq/{id}/requeue"), "").unwrap().0;
-    assert_eq!([requeue("task-1"), requeue("task-2")], [404, 200]);
+    let requeue = |id: &str| send(queue, &format!("POST /dlq/{id}/requeue"), "").unwrap();
+    assert_eq!(requeue("task-1").0, 404);
+    assert_eq!(requeue("task-2"), (200, json!({ "taskId": "task-2", "status": "pending" })));
     assert_eq!(post(queue, "/dequeue", &json!({ "type": "later" })).0, 204);
 }

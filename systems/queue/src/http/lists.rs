@@ -1,13 +1,12 @@
 //! Lists of pending and running tasks, and of dead letters (tasks that have failed too often).
 
 use axum::extract::{Path, State};
-use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use squall_node::Refusal;
 use squall_replica::is_disk_full;
-use squall_web::{Error, Json, Query, Warnings};
+use squall_web::{Error, Json, Query};
 
 use super::schedule::RequestKind;
 use super::task::{self, Task};
@@ -108,10 +107,9 @@ pub(super) async fn delete_dead_letter(
 pub(super) async fn requeue_dead_letter(
     State(shop): State<AppState>,
     Path(id): Path<String>,
-    warnings: Warnings,
     Json(body): Json<Box<RawValue>>,
 ) -> Result<Json<Value>, Error> {
-    RequestKind::Retry.parse::<IgnoredAny>(&body, &warnings)?;
+    RequestKind::Retry.check_fields(&body)?;
     // A kick would also end the delay of a scheduled task.
     let number = find_dead_letter(&shop, &id).await?;
     shop.execute(Command::KickJob { id: number }).await.map_err(refusal_to_error)?;

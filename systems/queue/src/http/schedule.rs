@@ -11,6 +11,8 @@ use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use squall_web::{Error, Warnings};
 
+use super::fields::WholeNumber;
+
 /// Valid values of `executeAt`: the years 2001 to 2286. A duration, or a current time in seconds,
 /// microseconds or nanoseconds, is outside this range.
 const EXECUTE_AT_RANGE: Range<u64> = 1_000_000_000_000..10_000_000_000_000;
@@ -97,8 +99,25 @@ impl RequestKind {
         body: &RawValue,
         warnings: &Warnings,
     ) -> Result<T, Error> {
+        self.check_fields(body)?;
+        let mut json = serde_json::Deserializer::from_str(body.get());
+        warnings.deserialize(&mut json).map_err(|error| {
+            Error::new(StatusCode::BAD_REQUEST, "Invalid JSON")
+                .with_field("detail", error.to_string())
+        })
+    }
+
+    /// Checks the fields of a request body.
+    ///
+    /// # Errors
+    /// Returns 400 if the body has an unsupported schedule.
+    pub(super) fn check_fields(self, body: &RawValue) -> Result<(), Error> {
         for (name, value) in object_fields(body) {
             if self == Self::NewTask && EXECUTE_AT_SPELLINGS.contains(&&*name) {
+                if serde_json::from_str::<Option<WholeNumber>>(value.get()).is_err() {
+                    let text = "executeAt must be Unix time in milliseconds, as a number";
+                    return Err(Error::new(StatusCode::BAD_REQUEST, text));
+                }
                 continue;
             }
             self.check_field(&name, value.get())?;
@@ -108,12 +127,7 @@ impl RequestKind {
                 }
             }
         }
-
-        let mut json = serde_json::Deserializer::from_str(body.get());
-        warnings.deserialize(&mut json).map_err(|error| {
-            Error::new(StatusCode::BAD_REQUEST, "Invalid JSON")
-                .with_field("detail", error.to_string())
-        })
+        Ok(())
     }
 
     /// Checks a field or a query parameter that the queue would ignore.

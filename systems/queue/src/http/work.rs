@@ -141,16 +141,12 @@ impl WorkerReport {
 
     /// Returns the token of a job's latest lease, unless this report may be from an earlier one.
     fn infer_token(&self, job: &Job) -> Result<u64, Error> {
-        if job.counts.reserves <= 1 {
-            return Ok(job.token);
-        }
-
         let name = self.worker_id.as_str().filter(|name| !name.is_empty());
         match name.filter(|_| !job.worker.is_empty()) {
             Some(name) if name == job.worker => Ok(job.token),
             Some(_) => Err(refusal_to_error(Reason::Stale.into())),
-            // No lease has expired, so every earlier worker has ended its own attempt.
-            None if job.counts.timeouts == 0 => Ok(job.token),
+            // No earlier lease has expired, so every other worker has ended its own attempt.
+            None if job.counts.reserves <= 1 || job.counts.timeouts == 0 => Ok(job.token),
             None => Err(Error::new(StatusCode::CONFLICT, "Lease required").with_field(
                 "detail",
                 "an earlier lease on this task has expired, so send the lease from /dequeue",
