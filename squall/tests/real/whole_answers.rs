@@ -101,6 +101,11 @@ fn plain_clients_get_every_key_and_event_and_cluster_clients_each_once() {
     let keys = advertised.iter().flat_map(|address| texts(call(*address, "KEYS key:*")));
     assert_eq!(sorted(keys.collect()), all_keys());
 
+    // `redis-cli --cluster` counts its first member's keys on the connection that found the others.
+    let mut seed = Client::connect(cluster.members[0].clients, TIMEOUT).unwrap();
+    seed.call(&[b"CLUSTER", b"NODES"]).unwrap();
+    assert_eq!(seed.call(&[b"DBSIZE"]).unwrap(), call(advertised[0], "DBSIZE"));
+
     // Some groups now lack a majority, so no answer can be whole.
     (2..4).for_each(|at| cluster.kill(at));
     let count = call(cluster.members[0].clients, "DBSIZE");

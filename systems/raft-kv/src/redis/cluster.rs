@@ -78,10 +78,10 @@ impl Dialect {
             return self.reply_step(used, Reply::Error(&text));
         }
 
-        // Only a cluster client asks for the layout.
+        // Only a cluster client asks for the layout, and it may go on using this connection.
         let is_layout =
             matches!(query, AdminCommand::Slots | AdminCommand::Shards | AdminCommand::Nodes);
-        if is_layout && self.scope == KeyScope::Unknown {
+        if is_layout {
             self.scope = KeyScope::Member;
         }
         self.admin_command = query;
