@@ -40,6 +40,10 @@ impl LastStart {
             return None;
         }
 
+        let address = match address.strip_prefix("localhost:") {
+            Some(port) => &format!("127.0.0.1:{port}"),
+            None => address,
+        };
         let file = format!("{system}-{name}@{}{}", address.replace('/', "_"), network_suffix());
         let path = state.join("squall/members").join(file);
         Some(Self { name: name.to_owned(), path, data: data.to_owned() })

@@ -130,7 +130,7 @@ impl UnsupportedKeys {
             match client.call(&command)? {
                 RedisReply::List(times) => {
                     if times.iter().any(|time| matches!(time, RedisReply::Number(0..))) {
-                        self.add(key, "fields that expire; clear their expiry with HPERSIST");
+                        self.add(key, "fields that expire, unless you HPERSIST them");
                         break;
                     }
                     if times.contains(&RedisReply::Number(MISSING_FIELD)) {

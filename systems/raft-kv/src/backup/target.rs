@@ -90,6 +90,9 @@ impl AttemptError {
             RedisReply::Error(text) if TRANSIENT_ERRORS.iter().any(|it| text.starts_with(it)) => {
                 Self::Transient(text.clone())
             }
+            RedisReply::Error(text) if text.starts_with("NOAUTH") => {
+                Self::fatal(format!("{text} Pass --passwords FILE"))
+            }
             RedisReply::Error(text) => Self::fatal(text),
             answer => Self::fatal(format!("unexpected reply: {answer:?}")),
         }
