@@ -56,7 +56,7 @@ impl ClockReading {
 pub(crate) struct ClockOffsets(Vec<(u64, i64)>);
 
 impl ClockOffsets {
-    /// Returns the time that the group clock, now at `time_ms`, has missed, and adopts the readings.
+    /// Returns the time that the group clock, now at `time_ms`, has missed. Adopts the readings.
     ///
     /// Uptimes take precedence over the wall clock. The lowest result among them decides, because a
     /// delayed reading of another machine's uptime has made that clock's offset too low.

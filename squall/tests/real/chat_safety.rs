@@ -91,7 +91,8 @@ fn after_a_restore_a_second_device_is_told_that_its_messages_were_replaced() {
 
     let is_told = |timestamp: &Value| {
         let hello = r#"{"type":"hello","user":"ada","token":"hers"}"#;
-        let resume = json!({ "type": "resume", "room": "lobby", "last_seq": 2, "last_timestamp": timestamp });
+        let mut resume = json!({ "type": "resume", "room": "lobby", "last_seq": 2 });
+        resume["last_timestamp"] = timestamp.clone();
         exchange_frames(chat, &[hello, &resume.to_string()], "resumed").contains("history_replaced")
     };
     assert!(is_told(&lost), "the first device");

@@ -123,8 +123,8 @@ function hello(name = user) {
   wanted = name;
   // All that were said to it alone are shown again when the page is new.
   const token = proofOf(name, !name.startsWith(GUEST) && !signedIn);
-  const last = { last_seq: lastPrivate.get(name) ?? 0, last_timestamp: privateTimestamps.get(name) };
-  send({ type: 'hello', user: name, token, ...last });
+  const last_timestamp = privateTimestamps.get(name);
+  send({ type: 'hello', user: name, token, last_seq: lastPrivate.get(name) ?? 0, last_timestamp });
 }
 
 /** @param {object} frame */

@@ -99,7 +99,7 @@ impl<S: Service> Group<S> {
         time_ms + self.state.clock_offsets.clone().count_downtime(&self.read_clocks(ctx), time_ms)
     }
 
-    /// Returns this machine's clocks if this member can log readings now. A simulated node has none.
+    /// Returns this machine's clocks if this member can log readings now. Simulations have none.
     fn own_clocks_if_counting(&self, ctx: &Ctx<'_, Replicated<S>>) -> Option<MachineClocks> {
         let is_counting = S::State::COUNTS_DOWNTIME
             && self.raft.is_leader()

@@ -5,7 +5,7 @@ use squall_node::{AgreedTime, Duration, Instant, MachineClocks};
 use super::Runtime;
 use crate::clocks::{ClockSample, correct_wall_clock, set_needs_comparison};
 
-/// A sample that takes longer than this was interrupted, and is not comparable with the node's time.
+/// A sample that takes longer than this was interrupted, so it does not match the node's time.
 const SAMPLE_TIME_MAX: Duration = Duration::from_millis(5);
 /// The feature level from which members send samples.
 const SAMPLES_LEVEL: u32 = 5;

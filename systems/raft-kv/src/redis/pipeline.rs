@@ -16,7 +16,7 @@ pub(super) type LocalReplies = Vec<(usize, Vec<u8>)>;
 /// The action to take when a request is answered.
 #[derive(Clone, Debug)]
 pub(super) enum Followup {
-    /// A read after `SQ.STALE ON`, which is retried on the local replica if no leader can be reached.
+    /// A read after `SQ.STALE ON`, which is retried on the local replica if there is no leader.
     Fallback(Command),
     /// A transaction, whose results are merged with these replies.
     Merge(LocalReplies),

@@ -21,8 +21,8 @@ fn set(key: &str, ttl_ms: i64) -> Command {
     Command::Change(Change::Set { key, value, only_if: None, expiry, gives_old: false })
 }
 
-/// Stores one key for a minute and one for two hours, and lets `outage` take an hour. Returns by how
-/// much the second key is late, after checking that the first read already misses the first.
+/// Stores one key for a minute and one for two hours, and lets `outage` take an hour. Returns how
+/// late the second key is, after checking that the first read already misses the first.
 fn lateness_after(outage: impl FnOnce(&mut Machines)) -> i64 {
     let mut cluster = Machines::start();
     cluster.call(0, &Command::Get(b"short".into()));
@@ -113,7 +113,7 @@ fn no_key_expires_early_under_random_faults() {
     for seed in 0..quick_or_thorough(3, 60) {
         let mut random = Random::new(seed);
         let mut cluster = Machines::start();
-        // The earliest deadline of each write and of each acknowledged key, and the key of each read.
+        // The earliest deadlines of the keys of open writes, of stored keys, and of open reads.
         let mut writes = BTreeMap::new();
         let mut deadlines_ms: Vec<(String, i64)> = Vec::new();
         let mut reads = BTreeMap::new();
