@@ -92,6 +92,14 @@ step_fuzz() {
   "$xtask" fuzz --runs 10000
 }
 
+# The examples of docs/rust.md, which are a workspace of their own.
+step_rust_examples() {
+  cd examples
+  cargo fmt --check
+  cargo clippy --quiet --locked --all-targets --target-dir "$target/examples" -- -D warnings
+  cargo test --quiet --locked --target-dir "$target/examples"
+}
+
 # Compares the checkers' verdicts with those of other tools, and type-checks the other benchmarks
 # that are outside the workspace.
 step_peers() {

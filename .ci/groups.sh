@@ -25,7 +25,7 @@ builds test-build
 steps ignored-tests:{sweeps,others} thorough more-rounds
 
 group api
-background api-tool api rustdoc macos
+background rustdoc macos
 
 group rust-users
 background rust-examples peers rust-style

@@ -14,7 +14,6 @@ pub mod chat;
 pub mod clocks;
 pub mod consensus;
 pub mod crawl;
-mod deprecated;
 pub mod echo;
 pub mod election;
 pub mod files;

@@ -469,8 +469,3 @@ fn write_json_field(body: &mut String, key: &str, values: &[i64], is_list: bool)
     }
     body.push_str(brackets[1]);
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::BatchTimer as Gathered;

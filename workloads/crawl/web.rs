@@ -234,8 +234,3 @@ pub(super) fn is_allowed_by_robots(url: &str) -> bool {
     let is_listed = path.starts_with("/private/") || path.starts_with("/calendar/");
     !is_listed || path.starts_with("/private/open/") || crawl_delay_ms(host).is_none()
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::split_url as split;

@@ -461,8 +461,3 @@ impl Node for Abd {
         set_preview(out, "data", &mut data);
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::ClientOperation as Job;

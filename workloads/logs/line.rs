@@ -74,8 +74,3 @@ pub enum RowContents {
     /// The beginning of any other line.
     Corrupt(String),
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::RowContents as Found;

@@ -320,8 +320,3 @@ impl Wire for Message {
         })
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::BatchTimer as Gathered;

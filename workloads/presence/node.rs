@@ -203,8 +203,3 @@ impl Wire for Message {
         })
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::GossipTimer as Repeat;

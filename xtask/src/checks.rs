@@ -139,8 +139,3 @@ fn run(steps: &[Step]) -> Result<bool, Error> {
     }
     Ok(true)
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::run_oracles as oracles;

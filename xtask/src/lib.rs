@@ -2,7 +2,6 @@
 //!
 //! **Internal to squall.**
 //!
-//! - [`cases`]: a deprecated command that runs some of the tests.
 //! - [`checks`]: `verify`, which runs all checks, and `fix`, which applies automatic fixes.
 //! - [`dist`]: packages for people who have no Rust.
 //! - [`fuzz`]: short fuzzing runs.
@@ -13,11 +12,9 @@
 //! - [`site`]: the course as a static site that runs in the browser.
 //! - [`measure`]: helpers shared by the benchmarks, such as running a program.
 
-pub mod cases;
 pub mod challenges;
 pub mod checks;
 pub mod control;
-mod deprecated;
 pub mod dist;
 pub mod fuzz;
 pub mod lessons;
@@ -77,8 +74,3 @@ pub fn print_line(line: &str) -> Result<(), Error> {
 pub fn print_progress(line: &str) {
     drop(writeln!(io::stderr().lock(), "{line}"));
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{print_line as say, print_progress as tell, soak as long};

@@ -7,7 +7,7 @@ use clap::{Parser, Subcommand};
 use xtask::fuzz::Budget;
 use xtask::lessons::{self, Part};
 use xtask::scorecard::{self, Effort, Options};
-use xtask::{Error, cases, challenges, checks, control, dist, fuzz, print_progress, servers, soak};
+use xtask::{Error, challenges, checks, control, dist, fuzz, print_progress, servers, soak};
 
 /// Development tasks for the squall workspace.
 #[derive(Debug, Parser)]
@@ -130,16 +130,6 @@ enum Task {
     /// Checks that squall finds rare bugs planted in a program that uses a third-party library.
     /// Takes four minutes, and exits with 1 if they are missed.
     Control,
-    /// Deprecated: runs the tests that have replaced these cases.
-    #[command(hide = true)]
-    Cases {
-        /// Run only the cases of this topic.
-        #[arg(value_parser = cases::NAMES.to_vec())]
-        topic: Option<String>,
-        /// Has no effect.
-        #[arg(long)]
-        quick: bool,
-    },
     /// Tests the course's transcripts, programs and hints. Exits with 1 if a check fails.
     Lessons {
         /// Test only the lesson with this number.
@@ -235,7 +225,6 @@ fn run(verb: Task) -> Result<bool, Error> {
             fuzz::run(runs.map_or(Budget::Seconds(seconds), Budget::Runs))
         }
         Task::Control => control::run(),
-        Task::Cases { topic, quick } => cases::run(topic.as_deref(), quick),
         Task::Lessons { lesson, part, quick, bin, piece, lang } => {
             let part = part.map(|part| match part.as_str() {
                 "text" => Part::Text,

@@ -334,16 +334,6 @@ fn parse_status_field(status: &str, name: &str) -> Option<u64> {
     line.split_whitespace().next()?.parse().ok()
 }
 
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    ProgramOutput as Finished, ScratchDir as Scratch, build_benchmark as benchmark,
-    build_debug_binary as squall_for_debugging, build_release_binary as squall,
-    count_instructions as instructions, describe_load_average as load, histories_dir as histories,
-    median_wall_time as median_wall,
-};
-
 #[cfg(test)]
 mod tests {
     use super::*;

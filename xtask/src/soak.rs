@@ -104,12 +104,3 @@ pub fn run_mutants(args: &[String]) -> Result<bool, Error> {
     let status = cargo.status();
     Ok(status.map_err(|error| Error::Io("cargo mutants".into(), error))?.success())
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    hunt_planted_bugs as bugs, run_crash_rounds as rounds, run_fault_injection as faults,
-    run_fault_matrix as matrix, run_member_tests as members, run_mutants as mutants,
-    run_soak as soak,
-};

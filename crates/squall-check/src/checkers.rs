@@ -9,13 +9,3 @@ pub use crate::foreign::checker::{Checker, error_field, find_success_with_error,
 pub use crate::foreign::registry::{CHECKERS, find, guess};
 pub use crate::foreign::settings::CheckSettings;
 pub use crate::foreign::summary::{HistorySummary, ValueDetails};
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    Ambiguity as Doubt, CheckSettings as Reading, HistorySummary as Sight,
-    InferredSettings as Guessed, TypeMismatch as OtherType, ValueDetails as Details,
-    error_field as error_of_success, find_success_with_error as success_with_error,
-    is_status_field as tells_outcome, with_checkable_results as with_answers,
-};

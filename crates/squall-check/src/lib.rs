@@ -76,7 +76,6 @@
 //!   declares which errors are normal results.
 
 mod base;
-mod deprecated;
 mod engines;
 mod explain;
 mod foreign;
@@ -95,8 +94,3 @@ pub use models::{
 };
 #[doc(no_inline)]
 pub use squall_history::History;
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::truncation_span as cut_off;

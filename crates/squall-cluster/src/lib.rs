@@ -21,7 +21,6 @@
 
 mod args;
 mod channel;
-mod deprecated;
 mod members;
 pub mod operations;
 mod run;
@@ -46,12 +45,4 @@ pub use squall_web::client::Client;
 pub use system::{
     CheckContents, ClientProfile, Contents, Descriptor, Endpoint, Gauge, Panel, RescueContents,
     RestoreContents, Serve, StartConfig, SurvivingMembers,
-};
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    Endpoint as Door, ReservedPort as Reserved, StartConfig as Start, read_passwords as passwords,
-    resolve_address as address,
 };

@@ -28,7 +28,6 @@ pub mod test;
 pub mod view;
 
 mod closing_line;
-mod deprecated;
 mod ending;
 mod envelope;
 mod minimal_plan;

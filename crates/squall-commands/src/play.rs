@@ -319,8 +319,3 @@ fn print_final_report(source: &SourceHandle) -> Result<(), Failure> {
         None => Ok(()),
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{start_source as source, start_test_source as source_of_test};

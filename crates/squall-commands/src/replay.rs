@@ -632,8 +632,3 @@ fn report_divergence(plan: &Arc<Plan>, dir: Option<&Path>) -> Result<(), Failure
     }
     Ok(())
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::read_plan as read;

@@ -3,7 +3,6 @@
 //! **Internal to squall.** It also fills in placeholders, but does not depend on the keys of a
 //! cluster file.
 
-mod deprecated;
 mod from_toml;
 mod from_yaml;
 pub mod template;

@@ -46,8 +46,3 @@ fn leading_placeholder(text: &str) -> Option<&str> {
     let is_name = inside.starts_with(|c: char| c.is_ascii_alphabetic());
     (is_name && inside[end..].starts_with('}')).then(|| &inside[..end])
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::sole_placeholder as whole;

@@ -36,7 +36,6 @@
 //! restart. The file-backed device keeps unsynced data in process memory, so `kill -9` loses what a
 //! power loss could, and tests with real processes are as strict as simulated ones.
 
-mod deprecated;
 mod store;
 
 mod cell;
@@ -64,8 +63,3 @@ pub use names::list_store_files;
 pub use read_only::ReadOnlyDevice;
 pub use store::{CELL_BYTES_MAX, PAYLOAD_BYTES_MAX, SEGMENT_BYTES_MAX, Store};
 pub use sync::SyncJob;
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::DiskFault as Harm;

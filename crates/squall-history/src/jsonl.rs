@@ -510,8 +510,3 @@ pub fn write_event(event: &Event, out: &mut String) {
     }
     out.push_str("}\n");
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{ParsedHistory as Read, matches_format as looks_like};

@@ -24,7 +24,6 @@
 //! assert_eq!(operations.list[0].outcome(), Kind::Ok);
 //! ```
 
-mod deprecated;
 mod value;
 
 mod number;
@@ -88,17 +87,3 @@ pub use problem::{ParseError, Problem, ProblemCode};
 pub use time_order::{sorted_by_time, with_concurrent_ties, with_early_lock_releases};
 pub use timed_call::TimedCall;
 pub use value::Value;
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    FailureField as Objection, LoggedOutcome as Ending, ParsedNumber as Parsed, SourceMap as Lines,
-    TimedCall as Called, decoding_reader as decoded, downgrade_ok_on_error as doubt_success,
-    escape_for_display as plain, format_thousands as grouped, indicates_error as says_error,
-    keyed_by_any_field as by_other_field, keyed_by_common_field as by_usual_field,
-    keywordize_error as named_error, leftover_result_field as unread_answer,
-    normalize_name as letters, returns_argument_and_result as returns_beside_argument,
-    sorted_by_time as in_order_of_time, to_name as name, with_concurrent_ties as overlapping,
-    with_early_lock_releases as released_early, wrap_text as wrapped,
-};

@@ -32,7 +32,6 @@ mod clock;
 pub mod command;
 mod compose;
 mod damage;
-mod deprecated;
 #[cfg_attr(not(target_os = "linux"), allow(dead_code, reason = "only FUSE uses all of it"))]
 mod disk;
 mod driver;
@@ -197,8 +196,3 @@ pub type Stream = Box<dyn Duplex>;
 fn nonce() -> u64 {
     RandomState::new().hash_one(std::process::id())
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{LaunchSpec as Launch, MachinesConfig as Blueprint, ProvisionedMachine as Placed};

@@ -48,7 +48,6 @@
 extern crate alloc;
 
 mod actor;
-mod deprecated;
 mod time;
 
 mod ctx;
@@ -102,12 +101,3 @@ pub use time::{Duration, Instant};
 pub use timers::Timers;
 pub use view::{Field, View};
 pub use wire::{Form, Wire, WireError};
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    DynDriver as Drive, IncomingMessage as Arrival, NestingHost as Nests, QuorumRequest as Ask,
-    QuorumRequirement as Need, ReadStats as Reads, StepOutcome as Stepped, random_word as word,
-    to_json_string as quoted, write_error_body as error_body,
-};

@@ -133,11 +133,6 @@ fn join_modules(modules: &[(&str, &'static str)]) -> String {
     script
 }
 
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::bundle_html as whole;
-
 #[cfg(test)]
 mod tests {
     use std::collections::BTreeMap;

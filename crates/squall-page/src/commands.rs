@@ -422,11 +422,6 @@ fn parse_duration(words: &[&str]) -> Result<Duration, String> {
     }
 }
 
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::OperationSignature as Function;
-
 #[cfg(test)]
 mod tests {
     use super::*;

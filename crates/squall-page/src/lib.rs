@@ -25,7 +25,6 @@
 
 pub mod assets;
 pub mod commands;
-mod deprecated;
 pub mod quoting;
 #[cfg_attr(target_family = "wasm", path = "no_server.rs")]
 mod server;
@@ -184,11 +183,3 @@ impl fmt::Debug for SourceHandle {
         f.debug_struct("Handle").finish_non_exhaustive()
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    PollRequest as Ask, PollResponse as Look, RunSource as Source, SourceHandle as Handle,
-    commands as words, verdict_from_results as of_results,
-};

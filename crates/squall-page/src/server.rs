@@ -174,8 +174,3 @@ async fn handle_command(
         _ => (StatusCode::GONE, "the run is over\n").into_response(),
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{generate_key as key, serve as open, serve_with_panel as open_with};

@@ -151,8 +151,3 @@ impl Importer {
         disk.append(&self.log, self.term.0, kind.to_u8(), command.unwrap_or_default()).map(drop)
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{ArchiveItem as Piece, Importer as Import};

@@ -97,7 +97,6 @@ extern crate alloc;
 
 mod config;
 mod cx;
-mod deprecated;
 mod entry;
 mod members;
 mod message;
@@ -129,12 +128,3 @@ pub use raft::{Input, ProposalId, Raft, RejectReason, Status};
 pub use rules::{RULES, Rule, RuleInfo};
 pub use snapshot::{SnapshotMeta, SnapshotProducer};
 pub use snapshotting::SnapshotProgress;
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    AppendOutcome as Appended, DiskSpaceStatus as Room, EntryKind as Kind, ProposalId as Placed,
-    RejectReason as Denied, RuleInfo as Known, SnapshotChunk as Part, SnapshotMeta as Meta,
-    SnapshotProducer as Fill, SnapshotProgress as Draft,
-};

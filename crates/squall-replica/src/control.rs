@@ -107,8 +107,3 @@ pub struct Digest {
     /// The hash.
     pub value: u64,
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::restore_marker_entry as restored_entry;

@@ -68,7 +68,6 @@
 
 extern crate alloc;
 
-mod deprecated;
 mod service;
 mod state;
 mod table;
@@ -102,12 +101,3 @@ pub use squall_raft::{Config, RULES, Rule, Timer};
 pub use state::{ApplyContext, Evaluation, Owner, Progress, SnapshotSource, State, not_yet};
 pub use status::summary;
 pub use table::{Hashed, Span, Table};
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    ApplyContext as Applied, ForwardId as Pending, ForwardedRequest as Forward,
-    Priority as Urgency, RebalanceAction as Wish, ReplicaTimer as Alarm, SnapshotSource as Source,
-    StateOperation as Ask,
-};

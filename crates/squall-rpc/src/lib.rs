@@ -43,7 +43,6 @@ pub mod net;
 pub mod sim;
 
 mod client;
-mod deprecated;
 mod encoding;
 mod error;
 mod message;
@@ -85,8 +84,3 @@ impl Context {
 fn lock<T>(mutex: &std::sync::Mutex<T>) -> std::sync::MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::RetrySemantics as Semantics;

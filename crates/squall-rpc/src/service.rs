@@ -99,8 +99,8 @@ pub fn from_value<T: DeserializeOwned>(result: Value) -> Result<T, Error> {
 /// implementation into the argument of [`Server::new`](crate::Server::new).
 #[macro_export]
 macro_rules! service {
-    (@idempotent) => { $crate::Semantics::Idempotent };
-    (@once) => { $crate::Semantics::AtMostOnce };
+    (@idempotent) => { $crate::RetrySemantics::Idempotent };
+    (@once) => { $crate::RetrySemantics::AtMostOnce };
     (
         $(#[$doc:meta])*
         $visibility:vis trait $service:ident, stub $stub:ident {$(

@@ -28,7 +28,6 @@ mod activity;
 mod antithesis;
 mod assertions;
 mod check;
-mod deprecated;
 mod drivers;
 mod errors;
 mod expect;
@@ -400,8 +399,3 @@ fn record_capabilities(plan: &mut Plan, workload: &Workload, abilities: &Capabil
 fn new_finding(code: &'static str, node: String, what: String, raw: String, help: &str) -> Finding {
     Finding { code, node, line_no: None, column: None, raw, what, help: help.to_owned() }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::ClusterKnob as Knob;

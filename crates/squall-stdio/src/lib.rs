@@ -41,7 +41,6 @@
 //!   provides one.
 //! - No check of `dest`: every message on stdin is assumed to be for this node.
 
-mod deprecated;
 mod options;
 mod process;
 mod process_io;
@@ -172,8 +171,3 @@ impl LineBuffer {
         &self.bytes[self.start..]
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{HarnessClock as ToldTime, ProcessIo as Outside, serve_with_io as serve_in};

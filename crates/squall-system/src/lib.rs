@@ -37,7 +37,6 @@
 //!
 //! Everything is serialized as JSON, so the state needs no codec.
 
-mod deprecated;
 mod state;
 
 mod descriptor;
@@ -104,8 +103,3 @@ pub trait System: Clone + Default + Serialize + DeserializeOwned + Send + Sync +
         true
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::ApplyContext as Applied;

@@ -58,7 +58,6 @@
 //!   across restarts (`directory/admission.rs`, `directory/fence.rs`).
 //! - Each outstanding request of another thread counts as a separate client.
 
-mod deprecated;
 mod options;
 
 mod channel;
@@ -100,12 +99,3 @@ pub use protocol::{CLUSTER_ID_FIELD, DecodeStep, NoProtocol, Protocol, RequestRe
 pub use requests::MemberHandle;
 pub use stopped::StoppedMember;
 pub use tls::TlsConfig;
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    ClusterOverview as Overview, DecodeStep as Step, MemberEntry as Listed,
-    MembershipState as Standing, NoProtocol as Closed, Protocol as Door, RequestReadiness as Takes,
-    StoppedMember as Stopped, TlsConfig as Security,
-};

@@ -3,7 +3,6 @@
 //! **Internal to squall.** Results go to standard output, and everything else to standard error.
 
 pub mod browser;
-mod deprecated;
 pub mod drain;
 pub mod exit;
 pub mod files;
@@ -25,8 +24,3 @@ pub use self::platform::threads;
 pub fn now() -> Duration {
     SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default()
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::suggestions as names;

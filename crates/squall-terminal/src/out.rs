@@ -194,12 +194,3 @@ pub fn shell_quote(text: &str) -> Cow<'_, str> {
 pub fn pluralize(count: u64, noun: &str) -> String {
     format!("{} {noun}{}", format_thousands(count), if count == 1 { "" } else { "s" })
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    Painter as Paint, StatusLine as Status, escape_for_display as plain,
-    format_thousands as grouped, label_interactive_clients as with_you, print_stderr as remark,
-    print_stdout as say, shell_quote as shell_word, write_paragraph as paragraph,
-};

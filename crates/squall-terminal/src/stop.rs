@@ -101,13 +101,6 @@ pub fn flag() -> &'static AtomicBool {
     &STOP.is_requested
 }
 
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    install_handler as listen, is_requested as is_asked, request as ask, set_callback as watch,
-};
-
 #[cfg(test)]
 mod tests {
     use std::sync::mpsc;

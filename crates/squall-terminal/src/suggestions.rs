@@ -22,8 +22,3 @@ pub fn nearest<'k>(word: &str, known: &[&'k str]) -> Option<&'k str> {
 pub fn is_typo(word: &str, known: &[&str]) -> bool {
     known.iter().any(|known| distance(word, known) * 3 <= word.len())
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::unknown_name_message as unknown;

@@ -20,7 +20,6 @@
 //! - Nothing is omitted silently. A diagram states how much did not fit.
 //! - Color is never the only cue: a shape, dash pattern or label carries the same information.
 
-mod deprecated;
 mod run;
 
 mod scene;
@@ -179,12 +178,3 @@ impl fmt::Display for DrawError {
 }
 
 impl std::error::Error for DrawError {}
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    ComparedRun as Compared, DiagramKind as Picture, LogDiagram as Log, MetricValues as Figures,
-    OperationSpan as Shown, OrderConstraint as Order, SentenceKind as Tone,
-    format_rounded as rounded, format_targets as whom,
-};

@@ -44,8 +44,3 @@ pub fn format_field(value: &Value, name: &str) -> Option<String> {
 pub fn format_list(values: &[Value]) -> String {
     values.iter().map(format_truncated).collect::<Vec<_>>().join(", ")
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{format_field as field, format_list as list, format_truncated as short};

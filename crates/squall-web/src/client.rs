@@ -183,8 +183,3 @@ async fn connect(url: &Uri) -> Result<SendRequest<String>, RequestError> {
     tokio::spawn(connection);
     Ok(sender)
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::RequestError as NoReply;

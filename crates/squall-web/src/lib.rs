@@ -17,7 +17,6 @@
 
 pub mod client;
 mod cross_site;
-mod deprecated;
 
 mod error;
 
@@ -48,12 +47,3 @@ pub use server::{
     start_tunnel,
 };
 pub use warnings::Warnings;
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    AccessControl as Entry, OriginFilter as Pages, PasswordValidator as Knows,
-    ServerHandle as Running, add_security_headers as restrict, is_allowed_host as names_us,
-    is_same_origin as is_from_us, misdirected_response as misdirected,
-};

@@ -21,7 +21,6 @@
 //! - It does not read from pipes. The caller splits the input into lines.
 //! - It does not validate bodies. Each workload does that itself.
 
-mod deprecated;
 mod error;
 mod head;
 mod line;
@@ -38,8 +37,3 @@ pub use frame::{FRAME_BYTES_MAX, Frame, FrameError, read_frame, write_frame};
 pub use head::{Head, Id};
 pub use line::{DEPTH_MAX, Line, parse_line};
 pub use write::{write_line, write_node_line};
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::LineErrorKind as LineFault;

@@ -235,8 +235,3 @@ pub fn write_reply(out: &mut Vec<u8>, reply: Reply<'_>, is_resp3: bool) {
         }
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::ParseState as Partial;

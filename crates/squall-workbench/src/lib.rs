@@ -32,12 +32,9 @@ mod saved;
 mod search;
 mod verdict;
 
-mod deprecated;
 mod failures;
 mod trial;
 
-#[expect(deprecated, reason = "released programs may use them")]
-pub use self::{run::traffic::words_of, search::sweep::sweep_twice};
 pub use plan::asserts::{Assertion, metric_value, metric_values};
 pub use plan::generate::{
     Clock, LeaderMessage, OUTAGE_KINDS, TrafficSummary, plan, plan_with, plan_with_traffic,
@@ -101,22 +98,3 @@ pub use verdict::recovery::{required_recovery_secs, sufficient_recovery_secs};
 pub use verdict::results::RunVerdict;
 pub use verdict::run_record::SavedRunError;
 pub use verdict::servers::{explain_idle_fault, is_regular_result};
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    AssertionResult as Asserted, CheckedRun as Judged, DiagramErrors as MissingPictures,
-    LeaderMessage as LeaderSign, LoadChange as Load, ManualActions as ByHand,
-    ManualRequest as Asked, MinimizeError as NeededError, MinimizeOptions as Effort,
-    MinimizedFault as NeededFault, MinimizedPlan as Needed, OperationCounts as NeededOperations,
-    ProcessEnvironment as Habitat, RunVerdict as Word, SavedRunDir as Kept,
-    SavedRunError as KeptError, SeedResult as Row, TrafficSummary as Talk, WorldBuilder as Build,
-    check_manual_request as check_by_hand, check_run as judge, check_saved_run as judge_kept,
-    is_fault_inapplicable as is_impossible, manual_functions as functions_by_hand,
-    metric_value as figure, metric_values as figures, minimize as needed,
-    observe_traffic as listen, plan_with_traffic as plan_aimed,
-    required_recovery_secs as enough_recovery, run_with_trace as trace_of,
-    set_guard_factory as guard_programs_with, sufficient_recovery_secs as recovery_for,
-    timer_service_env_var as timer_is_here, trace_header as header,
-};

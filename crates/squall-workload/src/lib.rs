@@ -12,7 +12,6 @@
 
 mod body;
 mod built_in;
-mod deprecated;
 mod descriptor;
 mod gateway;
 mod machine;
@@ -41,12 +40,3 @@ pub use rules::Rule;
 pub use squall_node::Launcher;
 pub use squall_view::wording;
 pub use workload::{CheckerInput, Function, Workload, add_note, from_history_value};
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    BuiltInNode as Embedded, CheckerInput as Evidence, LaunchFn as Launch, NodeSetup as Seat,
-    async_launcher as tasks, from_history_value as typed, handler_launcher as plain,
-    reject_args as no_args, truncate_for_display as shown, validate_integers as integers,
-};

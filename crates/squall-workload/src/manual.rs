@@ -140,11 +140,3 @@ fn parse_arg(arg: &str) -> Value {
     let is_lossless = |value: &Value| !value.is_number() || format!("{value}") == arg;
     value.filter(is_lossless).unwrap_or_else(|| Value::from(arg))
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    ManualFunctions as Manual, NumberRange as Numbers, arg_to_string as text,
-    build_request as request, single_arg_request as single,
-};

@@ -60,8 +60,3 @@ pub const fn with_frequent_snapshots() -> Options {
     options.raft.catch_up = 10;
     options
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::parse_options as options;

@@ -73,8 +73,3 @@ pub fn parse_disabled_rule(
         }
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::parse_disabled_rule as without;

@@ -68,8 +68,3 @@ pub fn to_json(nodes: &[String], neighbours: fn(usize, usize) -> Vec<usize>) -> 
     let rows: Vec<_> = nodes.iter().enumerate().map(row).collect();
     format!("{{{}}}", rows.join(","))
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::to_json as json;

@@ -43,16 +43,6 @@ pub struct Workload {
     pub rpcs: &'static str,
 }
 
-impl Workload {
-    /// Returns whether `--consistency-models` names a store guarantee rather than transaction
-    /// isolation models.
-    #[must_use]
-    #[deprecated(note = "use `Descriptor::consistency`")]
-    pub fn is_store(&self) -> bool {
-        self.name == "store"
-    }
-}
-
 /// The input to a workload's checker.
 #[derive(Clone, Copy, Debug)]
 pub struct CheckerInput<'a> {

@@ -54,7 +54,6 @@
     allow(dead_code, reason = "only the native build calls all shared code")
 )]
 
-mod deprecated;
 mod edit;
 pub mod holds;
 mod late;
@@ -104,15 +103,4 @@ pub use twins::{BYZANTINE, Twins};
 pub use world::{
     Bounds, CUT_MESSAGES, Chain, Counts, Describe, End, HistoryRecord, LifecycleTransition, Net,
     Observation, RecordKind, Report, World,
-};
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    DriverHost as Hosted, HistoryRecord as Recorded, HostIdentity as Place,
-    LifecycleChange as Life, LifecycleTransition as Turn, LoopWaker as Doorbell,
-    MessageDelay as Longer, MessageSelector as Which, PrintedMessage as Spoken,
-    RecordKind as RecordedWhat, SpawnError as Unstartable, SpawnMode as Births,
-    TimedMessageRef as Touched,
 };

@@ -145,8 +145,3 @@ impl Service for JsonLinesService {
         }
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{JsonLinesService as Lines, JsonMessage as Line};

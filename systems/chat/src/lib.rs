@@ -14,7 +14,6 @@
 //! [`Chat`] is the state machine, and [`Command`] and [`Query`] are its requests. `squall-replica`
 //! turns it into a node.
 
-mod deprecated;
 mod messages;
 
 mod rules;
@@ -45,12 +44,4 @@ pub use service::launcher;
 pub use state::{
     Chat, EDITION, HISTORY_MAX, LISTED_MAX, PEOPLE_MAX, ROOMS_MAX, SERVERS_TOPIC, SILENT_MS,
     room_topic,
-};
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    ChatResponse as Answer, NewMessage as Say, RoomPage as Part, json_lines as lines,
-    service as door,
 };

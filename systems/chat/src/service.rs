@@ -113,8 +113,3 @@ pub fn launcher(options: Options, initial: fn() -> Chat) -> Launcher {
         Replicated::<ChatService>::new(options.clone()).with_initial_state(initial)
     })
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{ChatService as Doors, ServiceMessage as Word};

@@ -253,8 +253,3 @@ impl Service for JsonLinesService {
         }
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::JsonLinesService as Jobs;

@@ -16,7 +16,6 @@
 //! turns it into a node.
 
 mod command;
-mod deprecated;
 mod reason;
 
 mod state;
@@ -57,8 +56,3 @@ pub use state::{
     LISTED_MAX, Queue, RULES, Rule, SEARCHED_MAX, SOON_MS, TICKED_MAX, job_topic, kind_topic,
     tube_topic,
 };
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{LeaseHolder as By, QueueResponse as Answer, json_lines as jobs, service as door};

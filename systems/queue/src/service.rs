@@ -172,8 +172,3 @@ impl Reserve {
         }
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{QueueService as Doors, ServiceMessage as Word};

@@ -154,8 +154,3 @@ pub(crate) fn write_request(out: &mut impl Write, parts: &[&[u8]]) -> io::Result
     }
     Ok(())
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::RedisReply as Answer;

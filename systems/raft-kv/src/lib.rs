@@ -9,7 +9,6 @@
 pub mod message;
 pub mod operations;
 
-mod deprecated;
 pub mod state;
 mod store;
 
@@ -46,8 +45,3 @@ pub mod backup;
 
 #[cfg(feature = "doors")]
 pub mod workload;
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::operations as words;

@@ -228,12 +228,3 @@ fn read_keys(from: &mut Reader<'_>) -> Result<Vec<Vec<u8>>, WireError> {
     let count = from.u64()?;
     (0..count).map(|_| from.bytes().map(<[u8]>::to_vec)).collect()
 }
-
-// Former names, which released programs still use.
-#[cfg(feature = "doors")]
-#[doc(hidden)]
-#[deprecated]
-pub use self::{AdminCommand as Looks, AuthenticatedRedis as Guarded, PasswordCheck as Knows};
-#[doc(hidden)]
-#[deprecated]
-pub use self::{Command as Word, command_keys as keys_of};

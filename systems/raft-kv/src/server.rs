@@ -78,8 +78,3 @@ fn run<D: Protocol<Message = <Node as squall_node::Node>::Message>>(
     ready(member.handle(), member.clients_address()?);
     member.run(stop)
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::serve_with_auth as serve_guarded;

@@ -223,8 +223,3 @@ fn parse_value(bytes: &[u8]) -> Value {
     let text = String::from_utf8_lossy(bytes);
     text.parse::<u64>().map_or_else(|_| Value::str(text.into_owned()), Value::uint)
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::RunningLoad as Working;

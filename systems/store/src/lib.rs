@@ -24,8 +24,3 @@ pub mod server;
 pub use descriptor::DESCRIPTOR;
 pub use node::{Node, ShardRouter, launcher};
 pub use squall_raft_kv::slot;
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::ShardRouter as Spreading;

@@ -24,11 +24,10 @@ use std::fmt;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
-use crate::measure::{describe_load_average, workspace_command};
-use crate::{Error, print_line, print_progress, root};
+use crate::measure::describe_load_average;
+use crate::{Error, print_line, print_progress};
 
 pub use topics::ROWS;
-use topics::Replacement;
 
 /// A benchmark and its target.
 #[derive(Clone, Copy, Debug)]
@@ -179,11 +178,8 @@ enum Outcome {
 /// # Errors
 /// Fails if the topic is unknown or the results cannot be written.
 pub fn run(rows: &[Row], options: &Options) -> Result<bool, Error> {
-    if let Some(topic) = &options.topic
-        && let Err(unknown) = check_topic(rows, topic)
-    {
-        let replacement = topics::replacement(topic).ok_or(unknown)?;
-        return run_replacement(rows, options, replacement);
+    if let Some(topic) = &options.topic {
+        check_topic(rows, topic)?;
     }
     let mut outcomes = vec![Outcome::NotRun; rows.len()];
     for (at, row) in rows.iter().enumerate().filter(|(_, row)| options.is_selected(row)) {
@@ -197,24 +193,6 @@ pub fn run(rows: &[Row], options: &Options) -> Result<bool, Error> {
     print_line(&report::render_table(selected))?;
     let is_short = |outcome: &Outcome| matches!(outcome, Outcome::Missed(_) | Outcome::Failed(_));
     Ok(!outcomes.iter().any(is_short))
-}
-
-fn run_replacement(
-    rows: &[Row],
-    options: &Options,
-    replacement: Replacement,
-) -> Result<bool, Error> {
-    match replacement {
-        Replacement::Topic(topic) => {
-            print_progress(&format!("this topic is deprecated; measuring {topic} instead"));
-            run(rows, &Options { topic: Some(topic.into()), ..options.clone() })
-        }
-        Replacement::CiStep(step) => {
-            print_progress(&format!("this topic is deprecated; running `.ci/run {step}` instead"));
-            let status = workspace_command(root().join(".ci/run")).arg(step).status();
-            Ok(status.map_err(|error| Error::Io(".ci/run".into(), error))?.success())
-        }
-    }
 }
 
 fn check_topic(rows: &[Row], topic: &str) -> Result<(), Error> {

@@ -160,7 +160,7 @@ fn the_page_survives_a_round_trip() {
 
 #[test]
 fn the_published_page_matches_the_generator() {
-    let path = root().join("docs/scorecard.md");
+    let path = crate::root().join("docs/scorecard.md");
     let published = std::fs::read_to_string(path).expect("the page exists");
     let generated =
         render_page(&ROWS, &vec![Outcome::NotRun; ROWS.len()], &run_metadata("now"), &published);
@@ -175,11 +175,4 @@ fn a_ratio_shows_both_figures() {
     let figure = benchmark::ratio(3_000.0, 1_500.0, "Redis", "requests/s");
     assert_eq!(format_quantity(figure.value, "x"), "2 x");
     assert_eq!(figure.note, "squall 3,000 requests/s; Redis 1,500 requests/s");
-}
-
-#[test]
-fn a_deprecated_topic_runs_its_replacement() {
-    let rows = [MET_ROW, Row { topic: "check", ..MISSED_ROW }];
-    let met = run(&rows, &options(Some("checkers"), Effort::Full)).expect("the topic is accepted");
-    assert!(!met);
 }

@@ -56,28 +56,6 @@ pub(super) fn find(name: &str) -> Option<&'static Topic> {
     TOPICS.iter().find(|topic| topic.name == name)
 }
 
-/// The replacement for a deprecated topic.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Replacement {
-    Topic(&'static str),
-    /// The step of `.ci/run` that tests the topic's pass-or-fail rows.
-    CiStep(&'static str),
-}
-
-pub(super) fn replacement(deprecated: &str) -> Option<Replacement> {
-    Some(match deprecated {
-        "first" | "processes" | "workbench" => Replacement::Topic("turns"),
-        "checkers" | "transactions" => Replacement::Topic("check"),
-        "abd" | "double" | "kafka" | "sweeps" => Replacement::CiStep("sweeps"),
-        "broadcast" | "memory" | "process-twin" | "python" | "release" => {
-            Replacement::CiStep("tests")
-        }
-        "doubled" | "languages" => Replacement::CiStep("ignored-tests"),
-        "foreign" => Replacement::CiStep("third-party-nodes"),
-        _ => return None,
-    })
-}
-
 /// Creates a row of a [`Topic`]. [`ROWS`] fills in the topic's name.
 pub(super) const fn row(
     figure: &'static str,

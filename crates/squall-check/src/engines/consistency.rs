@@ -441,10 +441,3 @@ fn violated_models<'n>(anomalies: impl IntoIterator<Item = &'n str>) -> ModelSet
     }
     impossible
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    has_evidence_for as is_backed, implied_anomalies as implied, prohibited_anomalies as prohibited,
-};

@@ -230,8 +230,3 @@ fn group_by_node<'h>(
     }
     nodes
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{check_during_outages as during_outages, check_without_faults as without_faults};

@@ -341,8 +341,3 @@ fn describe_write(write: Op<'_>, key: &Value) -> String {
         None => format!("{} had deleted it", format_client(write)),
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::StoreGuarantee as Promise;

@@ -152,8 +152,3 @@ impl CheckArgs {
         with_value.chain(alone).collect()
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::after_long_help as long_after;

@@ -327,11 +327,3 @@ pub(crate) fn run_dir_name() -> String {
     let millis = zoned.millisecond();
     format!("{}.{millis:03}{}", zoned.strftime("%Y%m%dT%H%M%S"), zoned.strftime("%z"))
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    DecidingRun as Decisive, outdated_nodejs_version as node_without_typescript,
-    run_in_virtual_time as in_virtual_time, spawn_cleanup_guard as guard,
-};

@@ -706,8 +706,3 @@ pub(crate) fn format_json_output(data: &ReportData<'_>) -> (String, serde_json::
     }
     (out, line)
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{ReportData as Shown, format_failure_reasons as reasons};

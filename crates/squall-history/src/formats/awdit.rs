@@ -98,8 +98,3 @@ fn parse_op(line: &[u8]) -> Result<(bool, u64, u64), (usize, &'static str)> {
     let (key, value) = (number()?, number()?);
     if words.next().is_some() { Err((line.len(), HINT)) } else { Ok((is_read, key, value)) }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::matches_format as looks_like;

@@ -138,8 +138,3 @@ impl SourceText<'_> {
         Problem::new(ProblemCode::E02, position, part.source_text().as_bytes(), &hint)
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::matches_format as looks_like;

@@ -226,8 +226,3 @@ pub fn write_event(event: &Event, out: &mut String) {
     });
     out.push_str("}\n");
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::matches_format as looks_like;

@@ -60,8 +60,3 @@ pub fn read(text: &[u8]) -> Result<ParsedHistory, Problem> {
     }
     Ok(read)
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::matches_format as looks_like;

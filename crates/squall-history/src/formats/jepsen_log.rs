@@ -95,8 +95,3 @@ pub(super) fn read_lines(
     }
     Ok(read)
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::matches_format as looks_like;

@@ -67,8 +67,3 @@ pub(super) fn syntax_problem(text: &[u8], error: &ParseError) -> Problem {
     let raw = &text[error.offset.min(text.len())..];
     Problem::new(ProblemCode::E01, (error.line, error.column), raw, &error.message)
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::matches_format as looks_like;

@@ -274,8 +274,3 @@ fn first_lines_len(text: &[u8], count: usize) -> usize {
 pub fn find(name: &str) -> Option<&'static Format> {
     FORMATS.iter().find(|format| format.name == name)
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{FormatConventions as Facts, detect_skipping_bad_lines as detect_behind_bad_lines};

@@ -87,8 +87,3 @@ fn parse_op(line: &[u8]) -> Result<(bool, [i64; 4]), (usize, Cow<'static, str>)>
         Some(_) => Err((column, "expected four integers, found more".into())),
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::matches_format as looks_like;

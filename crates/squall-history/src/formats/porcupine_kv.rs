@@ -28,8 +28,3 @@ pub fn matches_format(text: &[u8]) -> bool {
     let is_store = function.is_some_and(|f| ["get", "put", "append"].contains(&f));
     get("type").is_some() && get("key").is_some() && is_store
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::matches_format as looks_like;

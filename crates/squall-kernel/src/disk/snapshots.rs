@@ -2,7 +2,6 @@
 //! references to real files need attention.
 
 use alloc::collections::BTreeMap;
-use alloc::string::String;
 use alloc::vec::Vec;
 
 use super::InodeKey;
@@ -23,13 +22,6 @@ impl Relocation {
 }
 
 impl Kernel {
-    /// Returns `None`: the changes to all files are now part of a snapshot.
-    #[must_use]
-    #[deprecated = "no state of the model prevents a snapshot"]
-    pub fn snapshot_obstacle(&self) -> Option<String> {
-        None
-    }
-
     /// Returns the real descriptors, each with its last `flock` operation, or 0.
     #[must_use]
     pub fn real_descriptors(&self) -> Vec<(u64, u64)> {

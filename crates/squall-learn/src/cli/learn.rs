@@ -232,8 +232,3 @@ pub(crate) struct LoadArgs {
     #[arg(value_parser = clap::value_parser!(u8).range(1..=60))]
     pub(crate) seconds: u8,
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{LearnCommand as LearnVerb, SaveFaultsArgs as StormArgs};

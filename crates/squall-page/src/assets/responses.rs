@@ -29,8 +29,3 @@ pub async fn serve_asset(Path(name): Path<String>) -> Response {
         None => StatusCode::NOT_FOUND.into_response(),
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{page_response as page, serve_asset as part, serve_index as index};

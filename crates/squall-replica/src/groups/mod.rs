@@ -791,12 +791,3 @@ impl<S: ShardedService> fmt::Debug for Groups<S> {
         f.debug_struct("Groups").field("layout", &self.layout).finish_non_exhaustive()
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    EncodedMessage as Carried, Gossip as News, GroupKey as Place, GroupsTimer as Alarm,
-    InjectedBug as Mistake, KeyAccess as Access, Placement as Places, QuorumMessage as Exchange,
-    ShardedService as Spread,
-};

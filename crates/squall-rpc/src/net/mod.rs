@@ -110,8 +110,3 @@ fn send_timeout_error<E>(_: E) -> TransportError {
 fn timeout_error<E>(_: E) -> TransportError {
     no_response_error("The server did not respond in time")
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::random_epoch as epoch;

@@ -69,8 +69,3 @@ pub(crate) fn deduplicates_requests(workload: &str, knobs: &Knobs) -> bool {
 pub(crate) fn requires_matching_replies(workload: &str, node: &str) -> bool {
     descriptor(workload).is_some_and(|it| it.byzantine_tolerant.contains(&node))
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{BuiltInNode as Embedded, NodeSetup as Seat, for_workload as of_workload};

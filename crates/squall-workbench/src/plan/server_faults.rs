@@ -15,9 +15,6 @@ pub use super::exemptions::Exemptions;
 pub const POWER: &str = "power";
 pub const TORN_WRITE: &str = "torn-write";
 pub const KILL_BETWEEN_WRITES: &str = "kill-between-writes";
-#[deprecated = "test for `Property::NeedsVirtualTime` with `has`"]
-pub const SIMULATED_FAULTS: [&str; 6] =
-    [KILL_BETWEEN_WRITES, "reset", "stall", "stall-sync", "disk-error", "disk-full"];
 /// The suffix of a fault that is aimed at the current leader.
 pub const LEADER_SUFFIX: &str = "-leader";
 

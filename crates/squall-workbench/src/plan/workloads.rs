@@ -81,8 +81,3 @@ pub(crate) fn has_final_phase(plan: &Plan) -> bool {
     let knobs = Knobs::of(plan);
     !knobs.safety_only && (knobs.progress || find(&plan.workload).is_some_and(|it| it.has_final))
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::CheckerInput as Evidence;

@@ -18,15 +18,6 @@ const MESSAGE_TYPES_MAX: usize = 64;
 /// the start.
 const ELECTION_NS_MIN: u64 = 50_000_000;
 
-/// Runs a plan in virtual time, and returns the types of the messages that its nodes exchanged.
-///
-/// # Errors
-/// If the plan cannot be run.
-#[deprecated(note = "use `observe_traffic`")]
-pub fn words_of(plan: &Arc<Plan>) -> Result<(Report, Vec<String>), RunError> {
-    observe_traffic(plan).map(|(report, summary)| (report, summary.words))
-}
-
 /// Runs a plan in virtual time, and returns a summary of the traffic between its nodes.
 ///
 /// # Errors

@@ -178,22 +178,8 @@ pub fn sweep_with_exceptions(
 }
 
 /// Runs every seed twice on `jobs` threads and compares the runs event by event. Passes each hash
-/// or divergence to `each` in seed order, like [`sweep`].
-///
-/// # Errors
-/// If a plan cannot be run.
-#[deprecated(note = "use `sweep_plans_twice`")]
-pub fn sweep_twice(
-    settings: &Settings,
-    seeds: Range<u64>,
-    jobs: usize,
-    stop: &AtomicBool,
-    each: impl FnMut(u64, Result<u64, Divergence>),
-) -> Result<(), RunError> {
-    sweep_plans_twice(&|seed| plan(settings, seed), seeds, jobs, stop, each)
-}
-
-/// Like [`sweep_twice`], but calls `make` to generate the plan for each seed.
+/// or divergence to `each` in seed order, like [`sweep`]. Calls `make` to generate the plan for
+/// each seed.
 ///
 /// # Errors
 /// If a plan cannot be run.

@@ -1,6 +1,4 @@
-//! Backward compatibility for library users and saved plans.
-
-use squall_workbench::CheckedRun;
+//! Backward compatibility for saved plans.
 
 use crate::fixture::{generate_plan, run_and_check, settings, with_faults};
 
@@ -19,43 +17,4 @@ fn promises_are_found_by_their_former_names() {
         assert_eq!([run.outcome(former), run.outcome(current)], [Some(outcome); 2]);
     }
     assert_eq!(run.outcome("every node is red"), None);
-}
-
-#[test]
-fn judged_can_be_constructed_from_its_fields() {
-    let run = run_and_check(&generate_plan(&settings("echo"), 1));
-    // Library users may destructure the struct exhaustively, so no field may be added.
-    let CheckedRun {
-        word,
-        results,
-        history,
-        promises,
-        asserted,
-        findings,
-        exits,
-        end,
-        hash,
-        last,
-        goals,
-        unmet,
-        faults,
-        struck,
-    } = run;
-    let rebuilt = CheckedRun {
-        word,
-        results,
-        history,
-        promises: promises.into_iter().take(1).collect(),
-        asserted,
-        findings,
-        exits,
-        end,
-        hash,
-        last,
-        goals,
-        unmet,
-        faults,
-        struck,
-    };
-    assert_eq!((rebuilt.word, rebuilt.promises.len()), (word, 1));
 }

@@ -272,11 +272,3 @@ fn shuffled(random: &mut Random, nodes: &[String]) -> Vec<String> {
     random.shuffle(&mut nodes);
     nodes
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    ActorLookup as Finder, DiskFailureMode as DiskTrouble, DiskFault as Harm, FaultAction as Act,
-    NetworkFault as Disturbance, NetworkFaultEffect as Trouble, parse_list as find_all,
-};

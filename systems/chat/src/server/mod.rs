@@ -151,8 +151,3 @@ fn spawn_address_announcer(hub: Arc<ChatHub>, address: String) {
         });
     });
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::ClientAddresses as Place;

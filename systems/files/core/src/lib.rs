@@ -19,7 +19,6 @@ pub mod archive;
 pub mod index;
 pub mod member;
 
-mod deprecated;
 mod erasure;
 mod host;
 mod layout;
@@ -48,8 +47,3 @@ pub fn decode<T: serde::de::DeserializeOwned>(
     rmp_serde::from_read(bytes)
         .map_err(|error| squall_node::WireError::Malformed(error.to_string()))
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::WrittenBlob as Written;

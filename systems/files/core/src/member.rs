@@ -109,8 +109,3 @@ impl Wire for Message {
         })
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::NestedMessage as Carried;

@@ -31,7 +31,6 @@
 extern crate alloc;
 
 mod config;
-mod deprecated;
 mod gossip;
 mod packet;
 mod probe;

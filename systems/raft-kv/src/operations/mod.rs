@@ -46,10 +46,3 @@ fn put_signed(out: &mut Vec<u8>, number: i64) {
 fn read_signed(from: &mut Reader<'_>) -> Result<i64, WireError> {
     from.u64().map(u64::cast_signed)
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    EventClasses as Classes, ExpireCondition as When, Query as Question, TypeFilter as Only,
-};

@@ -57,8 +57,3 @@ pub(crate) type CommandExecutor<'c> = &'c mut dyn FnMut(&[Vec<u8>], &mut Vec<u8>
 /// The encoded reply for the client, which may be an error. `Err` names a limit that the script has
 /// exceeded, in which case its writes are discarded.
 pub(crate) type Outcome = Result<Vec<u8>, String>;
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{LockAction as Deed, infer_lock_action as deed, lookup as loaded};

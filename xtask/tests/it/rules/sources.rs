@@ -264,7 +264,7 @@ const MODULE_LAYERS: [(&str, &[&str]); 2] = [
     ("crates/squall-workbench/src/", &["plan", "run", "verdict", "search", "saved", "trial"]),
 ];
 /// The files of the workbench that belong to no layer.
-const WORKBENCH_ROOT_FILES: [&str; 3] = ["lib.rs", "deprecated.rs", "failures.rs"];
+const WORKBENCH_ROOT_FILES: [&str; 2] = ["lib.rs", "failures.rs"];
 
 /// A layer imports only from itself and the layers below it, and names them in full.
 pub(crate) const LAYERS: Rule = Rule {

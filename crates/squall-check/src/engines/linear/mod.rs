@@ -491,11 +491,3 @@ fn bisect_broken_prefix<'h, M: Model>(
     }
     ends[high]
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    FastPathResult as Special, NamedSpec as Named, OpParseError as Misfit, StringOp as OnText,
-    TimedOp as Timed, find_spec as named,
-};

@@ -338,13 +338,3 @@ fn truncate(text: &str, chars_max: usize) -> String {
     let tail: String = text.chars().skip(count - half).collect();
     format!("{head}…{tail}")
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    AppliedFault as Struck, FaultEffect as Trouble, RunContext as Scene, TextStyle as Tone,
-    format_anomalies as anomalies, format_anomalies_with_nodes as anomalies_at,
-    format_models as models, format_story as story, format_story_with_advice as story_with,
-    format_story_without_advice as story_alone,
-};

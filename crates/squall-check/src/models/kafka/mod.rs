@@ -299,11 +299,3 @@ fn budget_exhausted_reason(options: &Options) -> Reason {
     reason.numbers = vec![("steps-max", options.steps_max)];
     reason
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{
-    DeliveryStats as Course, LagSample as Behind, ObservedMessage as Sight,
-    anomalous_keys as suspects, delivery_stats as course,
-};

@@ -101,8 +101,3 @@ pub fn now_ms() -> u128 {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH);
     now.map_or(0, |now| now.as_millis())
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{SentenceKind as Tone, StartClients as Begin, verdict_from_results as of_results};

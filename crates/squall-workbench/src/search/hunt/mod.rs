@@ -479,8 +479,3 @@ impl Drop for RunnerLease<'_> {
         self.hunt.idle_runners.lock().map(|mut idle| idle.push(runner)).ok();
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::DismissalReason as Doubt;

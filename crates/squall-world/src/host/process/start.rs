@@ -100,14 +100,6 @@ impl ProcessSpec {
         }
     }
 
-    /// Returns the idiom for printing and flushing a line, such as `print(…, flush=True)`, if the
-    /// node's language can be guessed.
-    #[must_use]
-    #[deprecated(note = "findings about unflushed output include this hint")]
-    pub fn how_to_flush(&self) -> Option<&'static str> {
-        Language::guess(&self.program, &self.args).print_line_hint()
-    }
-
     /// Returns the extra environment variables for a process that runs in turns. They ask it to
     /// report the end of each turn, and fix its initial time and random seeds so that runs are
     /// reproducible.

@@ -199,8 +199,3 @@ impl Service for IndexService {
         answer
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{IndexMessage as Exchange, IndexService as Files};

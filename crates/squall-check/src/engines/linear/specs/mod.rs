@@ -163,8 +163,3 @@ fn parse_lock_call(call: &Call<'_>) -> Result<LockCall, OpParseError> {
         _ => Err(OpParseError::Shape("a lock supports only acquire, release and try-acquire")),
     }
 }
-
-// Former names, which released programs still use.
-#[doc(hidden)]
-#[deprecated]
-pub use self::{NamedSpec as Named, find_spec as named};
