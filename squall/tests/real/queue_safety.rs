@@ -107,8 +107,13 @@ fn a_schedule_that_cannot_be_honored_is_refused() {
     assert!(refusal["error"].as_str().unwrap().contains("milliseconds"), "{refusal}");
     assert_eq!(add("options", json!({ "delay": 5_000 })).0, 400);
     assert_eq!(post(queue, "/task?delay=5", &json!({ "type": "a", "payload": 1 })).0, 400);
+    let with_header = |header: &str| {
+        send(queue, r#"POST /task {"type": "a", "payload": 1}"#, &format!("{header}: 60\r\n"))
+    };
+    assert_eq!(with_header("X-Delay").unwrap().0, 400);
     assert_eq!(send(queue, "GET /stats", "").unwrap().1["pending"], 0);
 
+    assert_eq!(with_header("X-Request-Start").unwrap().0, 202);
     for name in ["createdAt", "timestamp", "format", "metadata", "relay", "sender", "runId"] {
         assert_eq!(add(name, json!(60)).0, 202, "{name}");
     }

@@ -47,6 +47,7 @@ pub(super) async fn add_task(
     for (name, value) in &parameters {
         RequestKind::NewTask.check_field(name, value)?;
     }
+    RequestKind::NewTask.check_headers(&headers)?;
     let wanted: NewTaskBody = RequestKind::NewTask.parse(&body, &warnings)?;
     let execute_at = wanted.execute_at.map(|WholeNumber(at)| at);
     if let Some(at) = execute_at {

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use axum::http::StatusCode;
+use axum::http::{HeaderMap, StatusCode};
 use serde::de::DeserializeOwned;
 use serde_json::value::RawValue;
 use squall_web::{Error, Warnings};
@@ -148,6 +148,21 @@ impl RequestKind {
             Self::Retry => "the queue chooses the time of the next attempt",
         };
         Err(Error::new(StatusCode::BAD_REQUEST, &format!("'{name}' is not supported: {advice}")))
+    }
+
+    /// Checks the headers of a request, such as RabbitMQ's `x-delay`.
+    ///
+    /// # Errors
+    /// Returns 400 if one asks for a later time.
+    pub(super) fn check_headers(self, headers: &HeaderMap) -> Result<(), Error> {
+        for (name, value) in headers {
+            // Only a name's start counts, since proxies and cron services add their own times.
+            let own_name = name.as_str().trim_start_matches("x-").replace(['-', '_'], "");
+            if DELAY_STEMS.iter().chain(&["runat"]).any(|stem| own_name.starts_with(stem)) {
+                self.check_field(&own_name, &String::from_utf8_lossy(value.as_bytes()))?;
+            }
+        }
+        Ok(())
     }
 
     fn is_schedule(self, name: &str) -> bool {
