@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use squall_terminal::files::read_text;
 use squall_workbench::{
     CheckedRun, Difference, MinimizeError, MinimizeOptions, RunVerdict, SavedRunDir, Store,
     check_run, check_saved_run, has_program, register_inputs, restore_secrets, run_with_trace,
@@ -322,9 +323,10 @@ fn format_json(
 /// Reads and parses a plan file.
 pub fn read_plan(file: &Path) -> Result<Plan, Failure> {
     let wrong = |what: String| Failure::data(format!("{}: {what}", file.display()));
-    let bytes = fs::read(file)
-        .map_err(|error| Failure::no_input(format!("{}: {error}", file.display())))?;
-    let text = String::from_utf8(bytes).map_err(|error| wrong(error.to_string()))?;
+    let text = read_text(file).map_err(|error| match error.kind() {
+        std::io::ErrorKind::InvalidData => wrong(error.to_string()),
+        _ => Failure::no_input(format!("{}: {error}", file.display())),
+    })?;
     Plan::parse(&text).map_err(|error| match CommandPlan::detect(&text) {
         Some(_) => wrong("a run of --command has no trace; read its output.log".into()),
         None => wrong(error.to_string()),

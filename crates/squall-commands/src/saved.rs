@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
 use squall_debugger::Debugger;
+use squall_terminal::files::read_text;
 use squall_view::Scene;
 use squall_workbench::needed_faults;
 use squall_world::{Edit, Plan};
@@ -106,7 +107,7 @@ pub(crate) fn page_verdict(results: &Value, plan: &Plan) -> Value {
 }
 
 fn read_plan(file: &Path) -> Option<Plan> {
-    Plan::parse(&fs::read_to_string(file).ok()?).ok()
+    Plan::parse(&read_text(file).ok()?).ok()
 }
 
 /// Returns the command that reproduces the run on any machine or, if none was recorded, the command

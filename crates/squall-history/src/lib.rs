@@ -11,7 +11,7 @@
 //! - the formats: [`jsonl`] (squall's own), [`formats`] (Jepsen and related tools) and [`text`]
 //!   (human-readable).
 //!
-//! The parsers take UTF-8, and [`decoding_reader`] converts other encodings. No parser panics: any
+//! The parsers take UTF-8. No parser panics: any
 //! input yields a history, or a [`Problem`] with a position and a hint.
 //!
 //! ```
@@ -42,8 +42,6 @@ mod lookalikes;
 
 mod event_text;
 
-mod encoding;
-
 mod problem;
 
 mod lines;
@@ -71,7 +69,6 @@ mod display;
 
 pub use display::{escape_for_display, format_thousands, strip_colors, wrap_text};
 pub use edn::{EDN_DEPTH_MAX, EdnReader};
-pub use encoding::decoding_reader;
 pub use event::{Event, Header, History, Kind, Name, Process, keywordize_error, shorten, to_name};
 pub use fields::{
     FailureField, LoggedOutcome, downgrade_ok_on_error, indicates_error, is_known_field,

@@ -102,7 +102,7 @@ impl<'t> LineCounter<'t> {
 }
 
 /// The UTF-8 byte-order mark, which some editors write at the start of a file.
-pub(crate) const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
+const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
 
 /// Strips a leading byte-order mark.
 pub(crate) fn strip_bom(text: &[u8]) -> &[u8] {

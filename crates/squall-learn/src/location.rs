@@ -1,6 +1,5 @@
 //! Locates a lesson's working directory and the parent directory of all lessons.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::course::{HiddenBug, Lesson, LessonMetadata, lessons};
@@ -162,8 +161,8 @@ pub(crate) fn is_dir_for_lesson(dir: &Path, lesson: &Lesson) -> bool {
 
 /// Returns the lesson that a directory records as its current one.
 pub(crate) fn read_current_lesson(dir: &Path) -> Option<&'static Lesson> {
-    let text = fs::read_to_string(dir.join(CURRENT_LESSON_FILE)).ok()?;
-    let lines = text.trim_start_matches('\u{feff}').lines().filter(|it| !it.starts_with('#'));
+    let text = files::read_text(&dir.join(CURRENT_LESSON_FILE)).ok()?;
+    let lines = text.lines().filter(|it| !it.starts_with('#'));
     let mut named = lines.filter_map(|line| Lesson::find(line).ok());
     named.find(|it| it.session.is_some() || from_scratch::is_exercise_dir(dir))
 }
@@ -195,8 +194,8 @@ pub(crate) fn mark_lesson_dir(
 }
 
 fn read_lesson_file(dir: &Path) -> Vec<String> {
-    let text = fs::read_to_string(dir.join(LESSON_FILE)).unwrap_or_default();
-    text.trim_start_matches('\u{feff}').lines().map(|line| line.trim().to_owned()).collect()
+    let text = files::read_text(&dir.join(LESSON_FILE)).unwrap_or_default();
+    text.lines().map(|line| line.trim().to_owned()).collect()
 }
 
 /// Returns the directory that holds the progress of the lesson in `dir`.

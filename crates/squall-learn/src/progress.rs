@@ -6,13 +6,14 @@
 //! `path NAME` records the chosen learning path.
 
 use std::collections::BTreeMap;
-use std::fs;
-use std::io::ErrorKind;
+use std::fs::File;
+use std::io::{ErrorKind, Read};
 use std::path::{Path, PathBuf};
 
 use crate::course::{Lesson, lessons, sessions};
 use squall_terminal::exit::Failure;
 use squall_terminal::files;
+use squall_terminal::files::text_reader;
 
 pub(crate) const PROGRESS_FILE: &str = "squall-progress.txt";
 const FILE_HEADER: &str =
@@ -39,8 +40,10 @@ impl Progress {
     /// Reads the progress file in `dir`. A missing file means no progress.
     pub(crate) fn read(dir: &Path) -> Result<Self, Failure> {
         let path = dir.join(PROGRESS_FILE);
-        let text = match fs::read(&path) {
-            Ok(bytes) => String::from_utf8_lossy(&bytes).into_owned(),
+        let mut bytes = Vec::new();
+        let read = File::open(&path).and_then(|file| text_reader(file).read_to_end(&mut bytes));
+        let text = match read {
+            Ok(_) => String::from_utf8_lossy(&bytes).into_owned(),
             Err(error) if error.kind() == ErrorKind::NotFound => String::new(),
             Err(error) => {
                 let text = format!("cannot read {}: {error}", path.display());
@@ -48,7 +51,7 @@ impl Progress {
             }
         };
         let mut progress = Self { path, stars: BTreeMap::new(), learning_path: None };
-        for line in text.trim_start_matches('\u{feff}').lines() {
+        for line in text.lines() {
             let mut words = line.split_whitespace();
             let (Some(name), Some(stars)) = (words.next(), words.next()) else { continue };
             if name == "path" {
@@ -109,6 +112,8 @@ impl Progress {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

@@ -1,4 +1,4 @@
-//! Output, output files, exit codes, Ctrl-C handling and browser launching for all commands.
+//! Output, files, exit codes, Ctrl-C handling and browser launching for all commands.
 //!
 //! **Internal to squall.** Results go to standard output, and everything else to standard error.
 

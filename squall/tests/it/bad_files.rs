@@ -151,9 +151,13 @@ fn utf_16_files_are_accepted() {
     let edn = edn.concat();
     let json = [W, W_OK, R, &R_OK.replace(":1}", ":2}"), ""].join("\r\n");
     for (name, text) in [("history.edn", &edn), ("history.jsonl", &json)] {
-        for mark in ["", "\u{feff}"] {
-            let units: Vec<u16> = format!("{mark}{text}").encode_utf16().collect();
-            let bytes: Vec<u8> = units.iter().flat_map(|unit| unit.to_le_bytes()).collect();
+        for to_bytes in [u16::to_le_bytes, u16::to_be_bytes] {
+            let bytes: Vec<u8> =
+                format!("\u{feff}{text}").encode_utf16().flat_map(to_bytes).collect();
+            fs::write(shell.path(name), &bytes[2..]).unwrap();
+            let unmarked = shell.run(&format!("check {name}"));
+            assert!(unmarked.assert_code(65).stderr.contains("UTF-16 without a byte order mark"));
+
             fs::write(shell.path(name), bytes).unwrap();
             shell.run(&format!("check {name}")).assert_code(1).assert_stdout_contains("broken");
             let mut command = shell.command("check -");
@@ -163,6 +167,14 @@ fn utf_16_files_are_accepted() {
                 .assert_stdout_contains("broken");
         }
     }
+}
+
+#[test]
+fn lines_that_end_with_a_carriage_return_are_not_read_as_one_comment() {
+    let shell = Shell::new();
+    fs::write(shell.path("history.jsonl"), ["# A comment", W, W_OK, ""].join("\r")).unwrap();
+    let checked = shell.run("check history.jsonl --format jsonl");
+    assert!(checked.assert_code(65).stderr.contains("carriage return"), "{checked:?}");
 }
 
 /// Line order determines event order. For concatenated logs, a note warns that this may be wrong.

@@ -1,6 +1,5 @@
 //! Access control: a member's passwords, certificates and file modes.
 
-use std::fs;
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
@@ -8,6 +7,7 @@ use std::sync::{Arc, OnceLock};
 use rustix::fs::Mode;
 use sha2::{Digest, Sha256};
 use squall_tcp::{Credentials, DataDirectory, Passwords, TlsConfig};
+use squall_terminal::files::read_text;
 use squall_web::{AccessControl, OriginFilter, Tls};
 
 use super::Endpoint;
@@ -132,8 +132,8 @@ pub fn password_line_number(index: usize) -> usize {
 
 fn read_numbered_lines(path: &Path) -> Result<Vec<(usize, String)>, Failure> {
     let wrong = |what: &str| Failure::configuration(format!("{}: {what}", path.display()));
-    let text = fs::read_to_string(path).map_err(|error| wrong(&error.to_string()))?;
-    let lines = text.trim_start_matches('\u{feff}').lines().map(str::trim);
+    let text = read_text(path).map_err(|error| wrong(&error.to_string()))?;
+    let lines = text.lines().map(str::trim);
     for (number, line) in (1..).zip(lines.clone()) {
         if line.starts_with('#') && line.len() >= 16 && !line.contains(char::is_whitespace) {
             let file = path.display();

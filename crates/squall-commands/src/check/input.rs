@@ -4,13 +4,14 @@ use std::fs::File;
 use std::io::{self, BufRead, BufReader, Cursor, ErrorKind, Read};
 
 use squall_history::formats::{self, FORMATS, Format};
-use squall_history::{decoding_reader, jsonl};
+use squall_history::jsonl;
 
 use super::STDIN;
 use super::convert::{Dialect, ETCD_NOTE};
 use super::line_limit::LineLimit;
 use super::request::CheckRequest;
 use squall_terminal::exit::Failure;
+use squall_terminal::files::text_reader;
 use squall_terminal::out::{print_stderr, shell_quote};
 
 /// The model used to check a converted etcd report.
@@ -30,7 +31,9 @@ impl CheckRequest<'_> {
     ) -> Result<(&'static Format, jsonl::ParsedHistory), Failure> {
         let file_name = shell_quote(file);
         let cannot = |error: io::Error| match error.kind() {
-            ErrorKind::FileTooLarge => Failure::data(format!("{file_name}: {error}")),
+            ErrorKind::FileTooLarge | ErrorKind::InvalidData => {
+                Failure::data(format!("{file_name}: {error}"))
+            }
             _ => Failure::no_input(format!("{file_name}: {error}")),
         };
         let mut input = open_input(file).map_err(cannot)?;
@@ -111,9 +114,27 @@ impl CheckRequest<'_> {
 
 fn open_input(file: &str) -> io::Result<Box<dyn BufRead>> {
     const BUFFER_BYTES: usize = 1 << 16;
-    let text = match file {
-        STDIN => decoding_reader(io::stdin().lock()),
-        file => decoding_reader(BufReader::with_capacity(BUFFER_BYTES, File::open(file)?)),
-    }?;
+    let mut text = text_reader(match file {
+        STDIN => Box::new(io::stdin().lock()) as Box<dyn Read>,
+        file => Box::new(File::open(file)?),
+    });
+
+    // The format is detected from the first buffer, which a single read from a pipe may not fill.
+    let mut head = Vec::new();
+    text.by_ref().take(BUFFER_BYTES as u64).read_to_end(&mut head)?;
+    check_start(&head).map_err(|why| io::Error::new(ErrorKind::InvalidData, why))?;
+
+    let text = Cursor::new(head).chain(text);
     Ok(Box::new(BufReader::with_capacity(BUFFER_BYTES, LineLimit::new(text))))
+}
+
+/// Refuses text that the parsers would misread, for example as one long comment.
+fn check_start(head: &[u8]) -> Result<(), &'static str> {
+    if matches!(head, [0, 1.., 0, 1.., ..] | [1.., 0, 1.., 0, ..]) {
+        return Err("it looks like UTF-16 without a byte order mark; save it as UTF-8");
+    }
+    if head.trim_ascii_end().contains(&b'\r') && !head.trim_ascii_end().contains(&b'\n') {
+        return Err("its lines end with a carriage return alone; save it with LF or CRLF");
+    }
+    Ok(())
 }

@@ -1,6 +1,5 @@
 //! The `plan.json` of a command's run.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
@@ -8,6 +7,7 @@ use serde_json::Value;
 use squall_servers::Environment;
 use squall_servers::command::Schedule;
 use squall_terminal::exit::Failure;
+use squall_terminal::files::read_text;
 use squall_terminal::secrets::{self, MissingSecrets};
 
 use super::inputs::Inputs;
@@ -80,13 +80,13 @@ impl CommandPlan {
 
     /// Returns the JSON of a plan file if it is that of a command.
     pub(crate) fn detect(text: &str) -> Option<Value> {
-        let json = serde_json::from_str::<Value>(text.trim_start_matches('\u{feff}')).ok();
+        let json = serde_json::from_str::<Value>(text).ok();
         json.filter(|json| json["command"].is_string())
     }
 
     /// Returns `None` for any other kind of plan. A plan tests the checkout that contains it.
     pub(crate) fn read(file: &Path) -> Result<Option<Self>, Failure> {
-        let text = fs::read_to_string(file).unwrap_or_default();
+        let text = read_text(file).unwrap_or_default();
         let Some(json) = Self::detect(&text) else { return Ok(None) };
         let invalid = |error| Failure::data(format!("{}: {error}", file.display()));
         let mut plan = Self::deserialize(json).map_err(invalid)?;

@@ -1,33 +1,20 @@
 //! The same events in every format, saved with the encodings and line endings that users, editors
 //! and Windows produce.
 
-use std::io::Read as _;
-
 use proptest::prelude::*;
 use proptest::test_runner::RngSeed;
 use squall_history::formats::{self, edn};
-use squall_history::{Event, History, Kind, Process, Value, decoding_reader, jsonl, text};
+use squall_history::{Event, History, Kind, Process, Value, jsonl, text};
 
 /// A function that encodes text as the bytes of a file.
 type EncodeFn = fn(&str) -> Vec<u8>;
-
-fn encode_utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
-    text.encode_utf16().flat_map(bytes).collect()
-}
 
 const ENCODINGS: &[(&str, EncodeFn)] = &[
     ("as it is", |text| text.into()),
     ("without the last newline", |text| text.trim_end().into()),
     ("with CRLF", |text| text.replace('\n', "\r\n").into()),
-    ("with CR", |text| text.replace('\n', "\r").into()),
     ("with a mark", |text| format!("\u{feff}{text}").into()),
     ("with empty lines", |text| format!("\n{}\n\n", text.replace('\n', "\n \n")).into()),
-    ("as UTF-16 LE", |text| encode_utf16(&format!("\u{feff}{text}"), u16::to_le_bytes)),
-    ("as UTF-16 BE", |text| encode_utf16(&format!("\u{feff}{text}"), u16::to_be_bytes)),
-    ("as UTF-16 LE with CRLF and no mark", |text| {
-        encode_utf16(&text.replace('\n', "\r\n"), u16::to_le_bytes)
-    }),
-    ("as UTF-16 BE without a mark", |text| encode_utf16(text, u16::to_be_bytes)),
 ];
 
 /// A function that serializes a history.
@@ -91,8 +78,7 @@ proptest! {
         for (name, write) in FORMATS {
             let text = write(&history);
             for (way, save) in ENCODINGS {
-                let mut read = Vec::new();
-                decoding_reader(&*save(&text)).unwrap().read_to_end(&mut read).unwrap();
+                let read = save(&text);
                 let told = format!("{name} {way}: {text:?}");
                 let format = formats::detect(&read).map(|format| format.name);
                 prop_assert_eq!(format, Some(*name), "{}", told);
@@ -103,27 +89,4 @@ proptest! {
             }
         }
     }
-}
-
-/// An unpaired surrogate is invalid, and the error gives its location.
-#[test]
-fn invalid_utf_16_is_reported_with_its_location() {
-    let text = "{\"type\":\"ok\",\"process\":0}\n";
-    let mut units: Vec<u16> = format!("{text}{text}").encode_utf16().collect();
-    units[text.len() + 9] = 0xd83d;
-    let saved: Vec<u8> = units.iter().flat_map(|unit| unit.to_le_bytes()).collect();
-    let read = jsonl::read_from(decoding_reader(&*saved).unwrap()).unwrap();
-    let problem = read.expect_err("half of a character");
-    assert_eq!((problem.line, problem.column), (2, 10), "{problem}");
-}
-
-/// The input arrives in small chunks, as it might from a pipe.
-#[test]
-fn small_reads_give_the_same_history() {
-    let text = "{\"type\":\"ok\",\"process\":0,\"f\":\"😀\"}\n".repeat(5_000);
-    let saved = encode_utf16(&text, u16::to_be_bytes);
-    let slow = std::io::BufReader::with_capacity(3, &*saved);
-    let read = jsonl::read_from(decoding_reader(slow).unwrap()).unwrap().unwrap();
-    assert_eq!(read.history.events.len(), 5_000);
-    assert!(read.history.events.iter().all(|event| event.f == "😀"));
 }

@@ -61,12 +61,14 @@ fn draft(path: &Path) -> Result<(String, Vec<String>), Failure> {
     let name = path.display();
     let mut bytes = Vec::new();
     std::fs::File::open(path)
-        .and_then(|file| file.take(HAR_BYTES_MAX + 1).read_to_end(&mut bytes))
+        .and_then(|file| {
+            squall_terminal::files::text_reader(file)
+                .take(HAR_BYTES_MAX + 1)
+                .read_to_end(&mut bytes)
+        })
         .map_err(|error| Failure::no_input(format!("cannot read {name}: {error}")))?;
     if bytes.len() as u64 > HAR_BYTES_MAX {
         return Err(Failure::data(format!("{name}: a HAR file can be at most 256 MiB")));
-    } else if bytes.starts_with(b"\xff\xfe") || bytes.starts_with(b"\xfe\xff") {
-        return Err(Failure::data(format!("{name}: the file is UTF-16; save it as UTF-8")));
     }
 
     let draft = squall_clients::draft_from_har(&String::from_utf8_lossy(&bytes));

@@ -5,6 +5,7 @@ use std::io::{self, Read};
 use std::path::{Path, PathBuf};
 
 use squall_config::Entry;
+use squall_terminal::files::text_reader;
 
 use super::file::ComposeFile;
 use super::long_forms::absolute_path;
@@ -79,7 +80,7 @@ impl ProjectFiles {
         }
 
         let mut bytes = Vec::new();
-        let read = |file: File| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes);
+        let read = |file: File| text_reader(file).take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes);
         let unreadable = |error: io::Error| format!("cannot read {}: {error}", display(path));
         File::open(path).and_then(read).map_err(unreadable)?;
 
@@ -91,7 +92,7 @@ impl ProjectFiles {
             return Err(format!("{} is not UTF-8 text of at most 1 MiB", display(path)));
         }
 
-        let text = String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').to_owned();
+        let text = String::from_utf8_lossy(&bytes).into_owned();
         Ok(if self.is_legacy { text.replace("\r\n", "\n") } else { text })
     }
 

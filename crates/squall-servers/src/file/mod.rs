@@ -18,6 +18,7 @@ use std::path::{Path, PathBuf};
 use squall_config::{Entry, Error};
 use squall_machines::{Backend, ComposeFile, Environment, Machine, SimulatedService};
 use squall_terminal::exit::Failure;
+use squall_terminal::files::text_reader;
 use squall_workload::operations::{OPERATIONS, OperationSpec};
 use squall_world::Plan;
 
@@ -441,11 +442,11 @@ fn display_path(path: &Path) -> String {
     path.strip_prefix(here).unwrap_or(path).display().to_string()
 }
 
-/// Reads a UTF-8 file, without its byte order mark and with Unix line endings.
+/// Reads a text file, and gives it Unix line endings.
 fn read_text(path: &Path) -> Result<String, Failure> {
     let mut bytes = Vec::new();
     File::open(path)
-        .and_then(|file| file.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
+        .and_then(|file| text_reader(file).take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes))
         .map_err(|error| {
             Failure::no_input(format!("cannot read {}: {error}", display_path(path)))
         })?;
@@ -460,5 +461,5 @@ fn read_text(path: &Path) -> Result<String, Failure> {
         let line = bytes[..at].split(|byte| *byte == b'\n').count();
         return Err(invalid(line, "the file is not UTF-8 text; save it as UTF-8"));
     }
-    Ok(String::from_utf8_lossy(&bytes).trim_start_matches('\u{feff}').replace("\r\n", "\n"))
+    Ok(String::from_utf8_lossy(&bytes).replace("\r\n", "\n"))
 }

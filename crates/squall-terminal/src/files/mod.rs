@@ -4,6 +4,7 @@
 
 mod attempt;
 mod output;
+mod text;
 
 use std::fs::{self, File, Metadata};
 use std::io::{self, ErrorKind, Write};
@@ -12,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 pub use self::attempt::attempt;
 pub use self::output::OutputKind;
+pub use self::text::{read_text, text_reader};
 
 /// A longer chain of symbolic links is an error, as it is on Linux.
 const LINKS_MAX: usize = 40;

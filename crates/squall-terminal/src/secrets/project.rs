@@ -45,7 +45,7 @@ pub fn register_project(path: &Path) {
         }
         bytes_left -= length;
 
-        let Ok(text) = fs::read_to_string(&file) else { continue };
+        let Ok(text) = crate::files::read_text(&file) else { continue };
         if is_env_file(&file) {
             register_env_file(&text);
         }

@@ -4,13 +4,13 @@ pub mod custom;
 mod finding;
 mod hunt;
 
-use std::fs;
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
 
 use squall_node::{Launcher, Node};
+use squall_terminal::files::read_text;
 use squall_world::faults::{self, FAULTS};
 use squall_world::{Bounds, Plan, World};
 
@@ -229,9 +229,8 @@ impl Trial {
     fn read_plan(&self, path: &Path) -> Result<Arc<Plan>, RunError> {
         let file = if path.is_dir() { path.join("plan.json") } else { path.to_owned() };
         let invalid = |why: String| RunError::Plan(format!("{}: {why}", file.display()));
-        let text = fs::read_to_string(&file).map_err(|error| invalid(error.to_string()))?;
-        let mut plan =
-            Plan::parse(text.trim_start_matches('\u{feff}')).map_err(|it| invalid(it.0))?;
+        let text = read_text(&file).map_err(|error| invalid(error.to_string()))?;
+        let mut plan = Plan::parse(&text).map_err(|it| invalid(it.0))?;
         restore_secrets(&mut plan).map_err(|missing| invalid(missing.to_string()))?;
         let (found, expected) = (&plan.workload, self.settings.workload.name);
         if found != expected {

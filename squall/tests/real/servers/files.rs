@@ -59,17 +59,17 @@ fn a_port_that_never_opens_is_reported_with_the_end_of_the_log() {
 
 #[test]
 #[ignore = "needs namespaces and FUSE"]
-fn a_byte_order_mark_and_crlf_are_accepted_and_utf16_is_named() {
+fn a_byte_order_mark_crlf_and_utf16_are_accepted() {
     let shell = example_shell();
     write_cluster_file(&shell, &[(RUN_LINE, "run = '''\npython3 \\\n  server.py\n'''")]);
     let text = format!("\u{feff}{}", shell.read("test.toml").replace('\n', "\r\n"));
     fs::write(shell.path("test.toml"), &text).unwrap();
     run_cluster_test(&shell, "test.toml --nemesis none --time-limit 3").assert_code(0);
-    fs::write(
-        shell.path("test.toml"),
-        text.encode_utf16().flat_map(u16::to_le_bytes).collect::<Vec<_>>(),
-    )
-    .unwrap();
+    let utf16: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    fs::write(shell.path("test.toml"), &utf16).unwrap();
+    run_cluster_test(&shell, "test.toml --nemesis none --time-limit 3").assert_code(0);
+
+    fs::write(shell.path("test.toml"), &utf16[2..]).unwrap();
     assert!(
         run_cluster_test(&shell, "test.toml").assert_code(65).stderr.contains("save it as UTF-8")
     );

@@ -87,11 +87,10 @@ struct Operation {
 /// Fails if the text is not a HAR file, or has no request that can be drafted.
 pub fn draft_from_har(text: &str) -> Result<Draft, Error> {
     let invalid = |line, text: &str| Error { line, text: text.to_owned() };
-    let root: Value =
-        serde_json::from_str(text.trim_start_matches('\u{feff}')).map_err(|error| {
-            let why = if error.is_eof() { "it ends too early" } else { "it is not valid JSON" };
-            invalid(error.line(), &format!("this is not a HAR file: {why}"))
-        })?;
+    let root: Value = serde_json::from_str(text).map_err(|error| {
+        let why = if error.is_eof() { "it ends too early" } else { "it is not valid JSON" };
+        invalid(error.line(), &format!("this is not a HAR file: {why}"))
+    })?;
     let entries = root["log"]["entries"].as_array();
     let entries =
         entries.ok_or_else(|| invalid(0, "this is not a HAR file: it has no log.entries"))?;

@@ -35,7 +35,7 @@ fn json_post(path: &str, body: &Value, header: (&str, &str), response: &Value) -
 
 /// Returns the drafted tables, after checking that they have no secret.
 fn draft(entries: &[Value]) -> Value {
-    let text = format!("\u{feff}{}", json!({ "log": { "entries": entries } }));
+    let text = json!({ "log": { "entries": entries } }).to_string();
     let draft = draft_from_har(&text).unwrap();
     for secret in ["horse", "alice", TOKEN, OTHER_TOKEN] {
         assert!(!format!("{draft:?}").contains(secret), "{}", draft.tables);

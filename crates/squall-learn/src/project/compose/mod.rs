@@ -2,11 +2,11 @@
 
 mod dockerfile;
 
-use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value, json};
 use squall_machines::{ComposeFile, Environment};
+use squall_terminal::files::read_text;
 
 use self::dockerfile::ImageSettings;
 use super::COMPOSE_FILE;
@@ -56,9 +56,7 @@ fn describe_image(build: &Value, dir: &Path) -> Result<Value, String> {
 
     let text = match build["dockerfile_inline"].as_str() {
         Some(text) => text.to_owned(),
-        None => {
-            fs::read_to_string(&path).map_err(|error| format!("cannot read {name}: {error}"))?
-        }
+        None => read_text(&path).map_err(|error| format!("cannot read {name}: {error}"))?,
     };
     let image = ImageSettings::parse(&text, build["target"].as_str())
         .map_err(|why| format!("{name} {why}"))?;
@@ -84,6 +82,8 @@ fn remove_nulls(value: &mut Value) {
 
 #[cfg(test)]
 mod tests {
+    use std::fs;
+
     use super::*;
 
     #[test]

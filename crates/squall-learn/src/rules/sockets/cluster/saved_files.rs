@@ -108,7 +108,7 @@ fn has_moved_on(project: &Path, name: &str) -> bool {
 /// Returns `None` if nothing has been saved under this name. An error names the file.
 pub(super) fn load(project: &Path, name: &str) -> io::Result<Option<FilesByNode>> {
     let path = relative_path(name);
-    match fs::read_to_string(project.join(&path)).and_then(|text| parse(&text)) {
+    match squall_terminal::files::read_text(&project.join(&path)).and_then(|text| parse(&text)) {
         Ok(nodes) => Ok(Some(nodes)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(io::Error::other(format!("{path} cannot be read: {error}"))),
@@ -116,7 +116,7 @@ pub(super) fn load(project: &Path, name: &str) -> io::Result<Option<FilesByNode>
 }
 
 fn parse(text: &str) -> io::Result<FilesByNode> {
-    let document: Document = serde_json::from_str(text.trim_start_matches('\u{feff}'))?;
+    let document: Document = serde_json::from_str(text)?;
     let mut nodes = FilesByNode::new();
     let mut budget = files::TREE_BYTES_MAX;
     for (node, encoded) in document {
