@@ -2,77 +2,61 @@
 
 use std::collections::BTreeMap;
 
+use parse_dockerfile::{Command, Instruction, Stage};
+use serde_json::Value;
+
 /// The settings of one build stage. Those of a base image are unknown, and `$NAME` stays as it is.
 #[derive(Clone, Debug, Default)]
 pub(super) struct ImageSettings {
     pub(super) environment: BTreeMap<String, String>,
-    /// The arguments of `ENTRYPOINT`, as they are written.
+    /// The arguments of `ENTRYPOINT`: a shell command, or a JSON array.
     pub(super) entrypoint: Option<String>,
-    /// The arguments of `CMD`, as they are written.
+    /// The arguments of `CMD`, in the same form.
     pub(super) command: Option<String>,
-}
-
-struct Stage {
-    name: Option<String>,
-    settings: ImageSettings,
 }
 
 impl ImageSettings {
     /// Returns the settings of the stage `target`, or else of the last one.
     pub(super) fn parse(text: &str, target: Option<&str>) -> Result<Self, String> {
-        let mut stages: Vec<Stage> = Vec::new();
-        for line in join_continued_lines(text).lines() {
-            let Some((keyword, arguments)) = line.split_once(char::is_whitespace) else { continue };
-            let arguments = arguments.trim();
+        let dockerfile =
+            parse_dockerfile::parse(text).map_err(|error| format!("is invalid: {error}"))?;
 
-            match (keyword.to_uppercase().as_str(), stages.last_mut()) {
-                ("FROM", _) => stages.push(begin_stage(arguments, &stages)),
-                ("ENV", Some(stage)) => stage.settings.environment.extend(parse_env(arguments)),
-                ("ENTRYPOINT", Some(stage)) => {
-                    stage.settings.entrypoint = Some(arguments.to_owned());
-                }
-                ("CMD", Some(stage)) => stage.settings.command = Some(arguments.to_owned()),
-                _ => {}
+        // A stage inherits the settings of its base, which can only be an earlier stage.
+        let mut named_stages = BTreeMap::<String, Self>::new();
+        let mut settings = Self::default();
+        for Stage { from, instructions, .. } in dockerfile.stages() {
+            let base = named_stages.get(&from.image.value.to_lowercase());
+            settings = base.cloned().unwrap_or_default();
+            for instruction in instructions {
+                settings.apply(instruction);
+            }
+            if let Some((_, name)) = &from.as_ {
+                named_stages.insert(name.value.to_lowercase(), settings.clone());
             }
         }
 
-        let stage = match target {
-            Some(name) => {
-                find_stage(&stages, name).ok_or_else(|| format!("has no stage {name}"))?
-            }
-            None => stages.last().ok_or("has no FROM instruction")?,
-        };
-        Ok(stage.settings.clone())
+        let Some(name) = target else { return Ok(settings) };
+        named_stages.remove(&name.to_lowercase()).ok_or_else(|| format!("has no stage {name}"))
     }
-}
 
-/// Returns the text with one instruction on each line, and without comments.
-fn join_continued_lines(text: &str) -> String {
-    let mut joined = String::new();
-    for line in text.lines().map(str::trim) {
-        if line.is_empty() || line.starts_with('#') {
-            continue;
+    fn apply(&mut self, instruction: &Instruction<'_>) {
+        match instruction {
+            Instruction::Env(env) => self.environment.extend(parse_env(&env.arguments.value)),
+            Instruction::Entrypoint(entry) => self.entrypoint = command_text(&entry.arguments),
+            Instruction::Cmd(cmd) => self.command = command_text(&cmd.arguments),
+            _ => {}
         }
-        let continued = line.strip_suffix('\\');
-        joined.push_str(continued.unwrap_or(line));
-        joined.push(if continued.is_some() { ' ' } else { '\n' });
-    }
-    joined
-}
-
-/// Parses `[--FLAG…] IMAGE [AS NAME]`. A stage inherits the settings of its base.
-fn begin_stage(arguments: &str, earlier: &[Stage]) -> Stage {
-    let mut words = arguments.split_whitespace().filter(|word| !word.starts_with("--"));
-    let base = words.next().and_then(|image| find_stage(earlier, image));
-    Stage {
-        name: words.nth(1).map(str::to_lowercase),
-        settings: base.map(|stage| stage.settings.clone()).unwrap_or_default(),
     }
 }
 
-fn find_stage<'s>(stages: &'s [Stage], name: &str) -> Option<&'s Stage> {
-    let name = Some(name.to_lowercase());
-    stages.iter().find(|stage| stage.name == name)
+fn command_text(command: &Command<'_>) -> Option<String> {
+    match command {
+        Command::Shell(line) => Some(line.value.to_owned()),
+        Command::Exec(words) => {
+            Some(Value::from_iter(words.value.iter().map(|word| &*word.value)).to_string())
+        }
+        _ => None,
+    }
 }
 
 /// Parses `NAME=VALUE…`, or the older form `NAME VALUE`.
@@ -122,6 +106,14 @@ CMD files
         let settings = ImageSettings::parse(TEXT, Some("build")).unwrap();
         assert_eq!(list_variables(&settings), ["CGO_ENABLED=0"]);
         assert_eq!(ImageSettings::parse(TEXT, Some("test")).unwrap_err(), "has no stage test");
-        assert_eq!(ImageSettings::parse("", None).unwrap_err(), "has no FROM instruction");
+        assert!(ImageSettings::parse("", None).unwrap_err().contains("FROM"));
+    }
+
+    #[test]
+    fn a_here_document_has_no_instructions() {
+        let text = "FROM debian\nCMD [\"kv\", \"-v\"]\nRUN <<END\nenv A=1 true\nEND\n";
+        let settings = ImageSettings::parse(text, None).unwrap();
+        assert_eq!(settings.environment, BTreeMap::new());
+        assert_eq!(settings.command.as_deref(), Some(r#"["kv","-v"]"#));
     }
 }
