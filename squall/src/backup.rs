@@ -11,7 +11,7 @@ use squall_cluster::operations::{
 use squall_cluster::{make_new_files_private, read_passwords, resolve_address};
 use squall_raft_kv::backup::{self, Target};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{format_thousands, pluralize, print_stderr, print_stdout, shell_quote};
+use squall_terminal::out::{format_thousands, pluralize, print_stderr, print_stdout, quote_path};
 
 use crate::cli::{BackupArgs, RestoreArgs, StoreArgs};
 use crate::systems::{CONTENT_CHECKERS, RESCUE_READERS, SYSTEMS};
@@ -201,10 +201,6 @@ fn describe_export(file: &mut dyn Read) -> io::Result<String> {
              name or a value cannot be detected."
         )
     })
-}
-
-fn quote_path(path: &Path) -> String {
-    shell_quote(&path.display().to_string()).into_owned()
 }
 
 /// Restores a snapshot into a new cluster, or validates an export and then imports it.

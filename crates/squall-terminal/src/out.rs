@@ -189,6 +189,12 @@ pub fn shell_quote(text: &str) -> Cow<'_, str> {
     Cow::Owned(format!("'{}'", text.replace('\'', "'\\''")))
 }
 
+/// Quotes a path with [`shell_quote`].
+#[must_use]
+pub fn quote_path(path: &std::path::Path) -> String {
+    shell_quote(&path.to_string_lossy()).into_owned()
+}
+
 /// Formats a count with its noun, such as `1,000 runs`.
 #[must_use]
 pub fn pluralize(count: u64, noun: &str) -> String {

@@ -9,7 +9,7 @@ use serde_json::json;
 use squall_history::wrap_text;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{
-    COLUMNS, Painter, escape_for_display, format_thousands, pluralize, print_stdout, shell_quote,
+    COLUMNS, Painter, escape_for_display, format_thousands, pluralize, print_stdout, quote_path,
 };
 use squall_terminal::stop;
 use squall_workbench::hunt::Hunt;
@@ -529,7 +529,7 @@ impl HuntOutcome {
             write_row("warning", &escape_for_display(&text), out);
         }
         if let Some(dir) = &self.silent_run {
-            write_command_row("", &format!("squall replay {}", shell_quote_path(dir)), out);
+            write_command_row("", &format!("squall replay {}", quote_path(dir)), out);
         }
     }
 
@@ -566,14 +566,14 @@ impl HuntOutcome {
             write_row("warning", &line, out);
         }
         if let Some(dir) = &self.exception_run {
-            write_command_row("", &format!("see {}/node-logs/", shell_quote_path(dir)), out);
+            write_command_row("", &format!("see {}/node-logs/", quote_path(dir)), out);
         }
         if let Some(run) = &self.error_run {
             run.write_rows(out);
         }
         for (dir, why) in &self.undecided {
             write_row("unknown", &escape_for_display(why), out);
-            write_command_row("", &shell_quote_path(dir), out);
+            write_command_row("", &quote_path(dir), out);
         }
         if tally.slow_recoveries > 0 {
             let runs = pluralize(tally.slow_recoveries, "run");
@@ -692,10 +692,6 @@ fn write_caveats(finding: &SavedFinding, chosen_flags: &[String], out: &mut Stri
         write_row("stricter", &format!("{} To exclude it, add:", texts.join(" ")), out);
         write_command_row("", &flags.join(" "), out);
     }
-}
-
-fn shell_quote_path(dir: &Path) -> String {
-    shell_quote(&dir.to_string_lossy()).into_owned()
 }
 
 /// Formats counts by name. A no-break space keeps each count with its name.

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use squall_terminal::exit::Failure;
 
 use super::file::{Header, MAGIC, read_header};
-use super::quote_path;
+use squall_terminal::out::quote_path;
 
 /// An open backup of either kind. A pipe can be read only once, so the bytes that identify the
 /// backup are retained.

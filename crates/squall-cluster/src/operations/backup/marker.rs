@@ -18,9 +18,10 @@ use std::path::{Path, PathBuf};
 
 use squall_tcp::StoppedMember;
 use squall_terminal::exit::Failure;
+use squall_terminal::out::quote_path;
 
 use super::staging::find_existing_file;
-use super::{quote_path, sync_directory};
+use super::sync_directory;
 
 pub(super) const MARKER_FILE: &str = StoppedMember::RESTORE_MARKER;
 const DRAFT_SUFFIX: &str = ".restoring";

@@ -17,8 +17,6 @@ use std::fs::File;
 use std::io;
 use std::path::Path;
 
-use squall_terminal::out::shell_quote;
-
 pub use self::file::is_snapshot;
 pub use self::input::BackupInput;
 pub(crate) use self::marker::{check_restore_is_complete, is_marked};
@@ -48,10 +46,6 @@ fn find_system<'d>(
 ) -> Result<&'d Descriptor, crate::Failure> {
     let system = systems.iter().find(|system| system.name == name).copied();
     system.ok_or_else(|| crate::Failure::data(format!("this version has no system named {name:?}")))
-}
-
-fn quote_path(path: &Path) -> String {
-    shell_quote(&path.display().to_string()).into_owned()
 }
 
 /// Makes a directory's entries durable.

@@ -16,12 +16,13 @@ use squall_replica::control::{
 use squall_tcp::{ServeError, StoppedMember};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stderr;
+use squall_terminal::out::quote_path;
 
 use super::file::{CONTENTS, Reader, STATE};
 use super::marker::find_blocking_marker;
 use super::staging::{StagedMember, find_existing_file};
 use super::verify::verify;
-use super::{BackupInput, find_system, quote_path, sync_directory};
+use super::{BackupInput, find_system, sync_directory};
 use crate::run::addresses::check_name;
 use crate::run::default_data_dir;
 use crate::system::Descriptor;
