@@ -130,7 +130,7 @@ fn open_input(file: &str) -> io::Result<Box<dyn BufRead>> {
 
 /// Refuses text that the parsers would misread, for example as one long comment.
 fn check_start(head: &[u8]) -> Result<(), &'static str> {
-    if matches!(head, [0, 1.., 0, 1.., ..] | [1.., 0, 1.., 0, ..]) {
+    if matches!(head, [0, 1..=127, 0, _, ..] | [1..=127, 0, _, 0, ..]) {
         return Err("it looks like UTF-16 without a byte order mark; save it as UTF-8");
     }
     if head.trim_ascii_end().contains(&b'\r') && !head.trim_ascii_end().contains(&b'\n') {

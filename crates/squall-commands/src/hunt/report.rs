@@ -1,7 +1,7 @@
 //! The report of a hunt, as text, JSON or JUnit XML.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
