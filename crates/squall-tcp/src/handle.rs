@@ -1,6 +1,7 @@
 //! A handle through which other threads in the process control a member.
 
 use std::any::Any;
+use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::mpsc::{self, Receiver, Sender, SyncSender};
 
@@ -68,6 +69,7 @@ pub(crate) enum Request {
     EnablePasswords(Passwords),
     Fence(String),
     LimitMemory(usize),
+    RemoveBeforeGrowth(PathBuf),
     AcceptOperators(SyncSender<Channel>),
     Overview(Sender<ClusterOverview>),
     Health(Sender<ClusterHealth>),
@@ -94,6 +96,8 @@ pub(crate) struct HandleReceiver {
     /// See [`Handle::accept_operator_connections`].
     pub(crate) operators: Option<SyncSender<Channel>>,
     pub(crate) drain_servers: Option<fn() -> bool>,
+    /// See [`Handle::remove_before_growth`].
+    pub(crate) sole_member_marker: Option<PathBuf>,
     pub(crate) statistics: MemberStatistics,
 }
 
@@ -112,6 +116,7 @@ impl HandleReceiver {
             security,
             operators,
             drain_servers: None,
+            sole_member_marker: None,
             statistics: MemberStatistics::default(),
         }
     }
@@ -165,6 +170,12 @@ impl Handle {
     pub fn fence(&self, reason: String) {
         // Ignore failure: the member has stopped already.
         self.send_request(Request::Fence(reason));
+    }
+
+    /// Makes a sole member remove a file before its cluster gets a second member.
+    pub fn remove_before_growth(&self, marker: PathBuf) {
+        // Ignore failure: a stopped member's cluster does not grow.
+        self.send_request(Request::RemoveBeforeGrowth(marker));
     }
 
     /// Makes the node refuse writes once its data takes this many bytes.

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use squall_harness::wait_until;
+use squall_harness::{free_address, wait_until};
 use squall_raft_kv::client::RedisReply;
 
 use crate::members::Cluster;
@@ -60,7 +60,11 @@ fn no_member_starts_while_the_volume_of_all_is_missing() {
 
 #[test]
 fn a_wiped_founder_starts_a_second_cluster_only_on_request() {
-    let mut cluster = stopped_cluster(1);
+    let mut cluster = Cluster::new_started(1);
+    cluster.wait_until_all_serve();
+    let add = format!("member add n1={} --at {}", free_address(), cluster.members[0].peers);
+    cluster.shell.run(&add).assert_code(0);
+    cluster.kill(0);
     fs::remove_dir_all(cluster.data_dir(0)).unwrap();
     assert_refused(&cluster.start_expecting_failure(0, ""), 78, "--new-cluster");
 
@@ -69,6 +73,21 @@ fn a_wiped_founder_starts_a_second_cluster_only_on_request() {
     assert_refused(&cluster.start_expecting_failure(0, ""), 78, "--new-cluster");
 
     cluster.start(0, "--new-cluster");
+    assert_eq!(read_key(&cluster), None);
+}
+
+#[test]
+fn a_sole_member_starts_over_if_it_was_deleted_but_not_if_its_volume_is_missing() {
+    let mut cluster = stopped_cluster(1);
+    let (data, unmounted) = (cluster.shell.path("raft-kv"), cluster.shell.path("unmounted"));
+    fs::rename(&data, &unmounted).unwrap();
+    fs::create_dir(&data).unwrap();
+    assert_refused(&cluster.start_expecting_failure(0, ""), 78, "mount it");
+
+    fs::rename(&unmounted, &data).unwrap();
+    fs::remove_dir_all(cluster.data_dir(0)).unwrap();
+    cluster.start_logged(0, cluster.shell.command(&cluster.command_line(0, "")));
+    wait_until("the report", || cluster.read_log(0).contains("starting empty"));
     assert_eq!(read_key(&cluster), None);
 }
 

@@ -3,6 +3,10 @@
 //! A missing directory alone looks like a first start, and a whole cluster can be affected at once.
 //! The record is therefore kept elsewhere: in `squall/members` of the user's state directory, in a
 //! file that is named after the member's system, name and address, and holds the directory's path.
+//!
+//! A member that has always been alone also has a marker beside its record, which identifies the
+//! `--data` directory. If only its own directory is gone from there, someone has deleted the whole
+//! cluster, and the member may start over.
 
 use std::env;
 use std::ffi::{OsStr, OsString};
@@ -11,10 +15,11 @@ use std::io::{self, Write};
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::time::UNIX_EPOCH;
 
-use squall_tcp::DataDirectory;
+use squall_tcp::{DataDirectory, Handle, MemberList, Options};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::shell_quote;
+use squall_terminal::out::quote_path;
 use tempfile::NamedTempFile;
 
 /// Beyond this number of records, the oldest of those whose data is gone are removed.
@@ -27,11 +32,18 @@ pub(super) struct LastStart {
     path: PathBuf,
     /// The absolute path of the directory that the member is about to use.
     data: PathBuf,
+    /// Whether no other member is known.
+    is_alone: bool,
 }
 
 impl LastStart {
     /// Returns the record of the member at `address`, or `None` if there is no place for one.
-    pub(super) fn locate(system: &str, name: &str, address: &str, data: &Path) -> Option<Self> {
+    pub(super) fn locate(
+        system: &str,
+        options: &Options,
+        address: &str,
+        data: &Path,
+    ) -> Option<Self> {
         assert!(data.is_absolute(), "a later start may have another working directory");
         let variable = |name| env::var_os(name).map(PathBuf::from).filter(|dir| dir.is_absolute());
         let state =
@@ -44,17 +56,22 @@ impl LastStart {
             Some(port) => &format!("127.0.0.1:{port}"),
             None => address,
         };
+        let name = &options.members[options.me].name;
         let file = format!("{system}-{name}@{}{}", address.replace('/', "_"), network_suffix());
         let path = state.join("squall/members").join(file);
-        Some(Self { name: name.to_owned(), path, data: data.to_owned() })
+        let is_alone = options.members.len() == 1 && matches!(MemberList::load(data), Ok(None));
+        Some(Self { name: name.clone(), path, data: data.to_owned(), is_alone })
     }
 
     /// Fails if the member, whose directory is empty, has run there or still has data elsewhere.
     pub(super) fn check_is_first(&self) -> Result<(), Failure> {
         let Some(earlier) = read_record(&self.path) else { return Ok(()) };
-        let (name, data) = (&self.name, quote(&self.data));
+        let (name, data) = (&self.name, quote_path(&self.data));
 
         let problem = if resolve_links(&earlier) == resolve_links(&self.data) {
+            if self.was_sole_member_deleted() {
+                return Ok(());
+            }
             format!(
                 "{name} has lost its data: it has run in {data} before, but that directory is now \
                  missing or empty. If its volume is not mounted, mount it. If the data is gone, \
@@ -64,8 +81,8 @@ impl LastStart {
             format!(
                 "{name} has no data in {data}: it last ran in {}. To continue with that data, \
                  pass --data {}.",
-                quote(&earlier),
-                quote(earlier.parent().unwrap_or(&earlier))
+                quote_path(&earlier),
+                quote_path(earlier.parent().unwrap_or(&earlier))
             )
         } else {
             // The earlier data was deleted, and this is another directory.
@@ -74,6 +91,35 @@ impl LastStart {
         Err(Failure::configuration(format!(
             "{problem} To start a new, empty cluster instead, pass --new-cluster once"
         )))
+    }
+
+    fn was_sole_member_deleted(&self) -> bool {
+        let marked = fs::read_to_string(self.sole_member_marker()).ok();
+        // A mount point or a link remains when its volume is missing.
+        let is_deleted = self.data.symlink_metadata().is_err();
+        self.is_alone && is_deleted && marked.is_some() && marked == self.identify_parent()
+    }
+
+    fn sole_member_marker(&self) -> PathBuf {
+        self.path.with_added_extension("alone")
+    }
+
+    /// Returns what distinguishes the `--data` directory from another one at the same path.
+    fn identify_parent(&self) -> Option<String> {
+        let parent = self.data.parent()?.metadata().ok()?;
+        let created = parent.created().ok()?.duration_since(UNIX_EPOCH).ok()?;
+        Some(format!("{} {} {}", parent.dev(), parent.ino(), created.as_nanos()))
+    }
+
+    /// Creates or removes the marker of a sole member. Without it, more starts are refused.
+    pub(super) fn mark_if_alone(&self, handle: &Handle) {
+        let marker = self.sole_member_marker();
+        if let Some(parent) = self.identify_parent().filter(|_| self.is_alone) {
+            fs::write(&marker, parent).ok();
+            handle.remove_before_growth(marker);
+        } else {
+            fs::remove_file(marker).ok();
+        }
     }
 
     /// Durably records the member's directory. An error names the record.
@@ -110,10 +156,6 @@ fn is_under_test(data: &Path) -> bool {
 
 fn read_record(path: &Path) -> Option<PathBuf> {
     Some(OsString::from_vec(fs::read(path).ok()?).into())
-}
-
-fn quote(path: &Path) -> String {
-    shell_quote(&path.display().to_string()).into_owned()
 }
 
 /// Resolves the links in the part of a path that exists.

@@ -61,7 +61,7 @@ pub(super) fn run(system: &System, args: &RunArgs, me: &str) -> Result<u8, Failu
     let directory = DirectoryStart::check(system, args, &options)?;
 
     let mut ready = |handle: Handle| {
-        directory.on_locked();
+        directory.on_locked(&handle);
         credentials.tls.iter().for_each(|tls| handle.enable_tls(tls.clone()));
         credentials.passwords.iter().for_each(|keys| handle.enable_passwords(keys.clone()));
         supervise(&handle, args, memory_limit);
@@ -130,11 +130,10 @@ impl DirectoryStart {
         }
 
         // A member without a fixed member port is identified by its client port.
-        let Peer { name, address } = &options.members[options.me];
-        let addresses = [address.clone(), options.clients.to_string()];
+        let addresses = [options.members[options.me].address.clone(), options.clients.to_string()];
         let address = addresses.iter().find(|address| !address.ends_with(":0"));
         let last_start =
-            address.and_then(|address| LastStart::locate(system.name, name, address, &path));
+            address.and_then(|address| LastStart::locate(system.name, options, address, &path));
 
         // With --join, the cluster decides whether the directory may be empty.
         let is_expected = args.new_cluster || options.recovers || args.join.is_some();
@@ -146,7 +145,7 @@ impl DirectoryStart {
     }
 
     /// Records the start, once the member has opened the directory and before it serves.
-    fn on_locked(&self) {
+    fn on_locked(&self, handle: &Handle) {
         if self.is_empty {
             log(&format!("starting empty, because {} had no data", self.path.display()));
         }
@@ -159,6 +158,7 @@ impl DirectoryStart {
                  {error}. Set XDG_STATE_HOME to a writable directory outside the data's volume"
             ));
         }
+        self.last_start.iter().for_each(|last_start| last_start.mark_if_alone(handle));
     }
 }
 

@@ -153,6 +153,11 @@ impl Runtime<'_> {
         if !list.is_valid() || !listed.eq(names) {
             return Err("the cluster's member list does not match --members".to_owned());
         }
+        if let Some(marker) = self.handles.sole_member_marker.take() {
+            // The marker may be gone already, and its loss must not stop the cluster.
+            std::fs::remove_file(marker).ok();
+        }
+
         let (disk, cluster) = (self.directory.id, self.directory.expected_group);
         let stored = MemberListFile { disk, cluster, list: Some(list.clone()) };
         let written = stored.write(&self.options.data);

@@ -315,6 +315,7 @@ impl Runtime<'_> {
                 Request::Status(answer) => drop(answer.send(self.status())),
                 Request::SuppressStatusLogs => self.handles.is_status_polled = true,
                 Request::LimitMemory(bytes) => self.driver.get_mut().limit_memory(bytes),
+                Request::RemoveBeforeGrowth(path) => self.handles.sole_member_marker = Some(path),
                 Request::AcceptOperators(accepted) => self.handles.operators = Some(accepted),
                 Request::Overview(answer) => drop(answer.send(self.overview())),
                 Request::Health(answer) => drop(answer.send(self.cluster_health())),
