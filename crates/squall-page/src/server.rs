@@ -72,7 +72,9 @@ pub fn serve_with_panel(
 pub fn generate_key() -> Result<String, Failure> {
     let mut key = [0; 16];
     getrandom::fill(&mut key).map_err(|error| Failure::environment(error.to_string()))?;
-    Ok(data_encoding::HEXLOWER.encode(&key))
+    let key = data_encoding::HEXLOWER.encode(&key);
+    squall_terminal::secrets::show_page_key(&key);
+    Ok(key)
 }
 
 /// Binds the port of a page on the loopback interface.

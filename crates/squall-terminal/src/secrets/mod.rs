@@ -27,8 +27,9 @@ mod tests;
 mod variables;
 
 use std::borrow::Cow;
-use std::sync::OnceLock;
+use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, OnceLock, PoisonError};
 
 pub use self::masker::{MaskedLines, Masker};
 pub use self::names::{find_secret_name, mentions_password, mentions_secret, split_name};
@@ -43,6 +44,7 @@ pub use self::variables::{mentions_variable, take_used_variables};
 pub const MASK: &str = "***";
 
 static MASKS_TERMINAL: AtomicBool = AtomicBool::new(false);
+static PAGE_KEYS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 static IS_IN_COURSE: OnceLock<fn() -> bool> = OnceLock::new();
 
 /// Replaces each secret in a text with [`MASK`].
@@ -63,6 +65,21 @@ pub fn mask_terminal() {
     MASKS_TERMINAL.store(true, Ordering::Relaxed);
 }
 
+/// Keeps the key of a page that this process serves from being masked in the terminal, since the
+/// user needs it to open the page.
+///
+/// # Panics
+/// If the key is empty.
+pub fn show_page_key(key: &str) {
+    assert!(!key.is_empty(), "an empty key would match everywhere");
+    PAGE_KEYS.lock().unwrap_or_else(PoisonError::into_inner).push(key.to_owned());
+}
+
+fn find_page_key(text: &str) -> Option<Range<usize>> {
+    let keys = PAGE_KEYS.lock().unwrap_or_else(PoisonError::into_inner);
+    keys.iter().find_map(|key| text.find(key).map(|start| start..start + key.len()))
+}
+
 /// Registers a test for whether the user is taking the course, whose programs have sessions and
 /// tokens that are not secret.
 pub fn set_course_detector(is_in_course: fn() -> bool) {
@@ -73,6 +90,9 @@ pub fn set_course_detector(is_in_course: fn() -> bool) {
 pub(crate) fn mask_for_terminal(text: &str) -> Cow<'_, str> {
     if !MASKS_TERMINAL.load(Ordering::Relaxed) {
         text.into()
+    } else if let Some(key) = find_page_key(text) {
+        let [before, after] = [&text[..key.start], &text[key.end..]].map(mask_for_terminal);
+        format!("{before}{}{after}", &text[key]).into()
     } else if text.starts_with('{') && text.trim_end().ends_with('}') {
         mask_json(text)
     } else {

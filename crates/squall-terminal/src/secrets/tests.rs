@@ -217,3 +217,14 @@ fn any_text_is_masked_without_a_panic_and_stays_json() {
         serde_json::from_str::<serde_json::Value>(&mask_json(&json)).expect(&json);
     }
 }
+
+#[test]
+fn the_terminal_shows_the_key_of_its_own_page_and_no_other() {
+    let [own, other] = ["9f3a71c4e08b52d6", "4be17d09a6c3f285"].map(|half| half.repeat(2));
+    super::mask_terminal();
+    super::show_page_key(&own);
+
+    let line = format!("http://127.0.0.1:7777/?key={own} shows GET /v1?key={other}");
+    assert_eq!(super::mask_for_terminal(&line), line.replace(&other, "***"));
+    assert!(!super::mask(&line).contains(&own));
+}
