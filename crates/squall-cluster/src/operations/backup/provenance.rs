@@ -49,12 +49,6 @@ impl Provenance {
         }
 
         let conflict = match (self.cluster, newer.cluster) {
-            _ if self.system.is_some() && newer.system.is_none() => {
-                "is a snapshot, but this is an export from a client port"
-            }
-            _ if self.system.is_none() && newer.system.is_some() => {
-                "is an export, but this is a snapshot"
-            }
             (Some(ours), Some(theirs)) if ours == theirs => return None,
             (Some(_), Some(_)) => "is a backup of another cluster",
             (Some(_), None) => "is a backup of a cluster whose ID this source does not report",
@@ -63,6 +57,9 @@ impl Provenance {
             }
 
             // Without an ID, only a contradiction can show that the sources differ.
+            (None, _) if self.system.is_some() != newer.system.is_some() => {
+                "is another kind of backup, and does not name its cluster"
+            }
             (None, _) if newer.log_index < self.log_index => {
                 "does not name its cluster, and has later log entries than this cluster"
             }
@@ -85,12 +82,6 @@ mod tests {
     fn snapshot(cluster: Option<u64>, log_index: u64) -> Provenance {
         let system = Some("raft-kv".to_owned());
         Provenance { system, cluster, log_index: Some(log_index), is_empty_export: false }
-    }
-
-    #[test]
-    fn an_export_and_a_snapshot_of_one_cluster_do_not_replace_each_other() {
-        let (saved, export) = (snapshot(NEWER_CLUSTER, 9), Provenance::of_export(NEWER_CLUSTER, 5));
-        assert!(saved.conflict_with(&export).is_some() && export.conflict_with(&saved).is_some());
     }
 
     #[test]
