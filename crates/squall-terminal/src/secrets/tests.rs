@@ -224,7 +224,7 @@ fn the_terminal_shows_the_key_of_its_own_page_and_no_other() {
     super::mask_terminal();
     super::show_page_key(&own);
 
-    let line = format!("http://127.0.0.1:7777/?key={own} shows GET /v1?key={other}");
+    let line = format!("http://localhost/?key={own} shows GET /v1?key={other}");
     assert_eq!(super::mask_for_terminal(&line), line.replace(&other, "***"));
     assert!(!super::mask(&line).contains(&own));
 }
