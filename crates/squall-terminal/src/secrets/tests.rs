@@ -221,10 +221,10 @@ fn any_text_is_masked_without_a_panic_and_stays_json() {
 #[test]
 fn the_terminal_shows_the_key_of_its_own_page_and_no_other() {
     let [own, other] = ["9f3a71c4e08b52d6", "4be17d09a6c3f285"].map(|half| half.repeat(2));
-    super::mask_terminal();
-    super::show_page_key(&own);
+    mask_terminal();
+    show_page_key(&own);
 
     let line = format!("http://localhost/?key={own} shows GET /v1?key={other}");
-    assert_eq!(super::mask_for_terminal(&line), line.replace(&other, "***"));
-    assert!(!super::mask(&line).contains(&own));
+    assert_eq!(mask_for_terminal(&line), line.replace(&other, "***"));
+    assert!(!mask(&line).contains(&own));
 }
