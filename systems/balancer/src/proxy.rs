@@ -1,11 +1,10 @@
 //! Forwards one request: chooses a back end, and retries where that is safe.
 //!
-//! | failure | retried |
-//! |---|---|
-//! | no connection | always, since nothing was sent |
-//! | the connection breaks before the response is passed on | if the method is idempotent, the body
-//! was buffered, and the budget allows it | | timeout, or an error status | never, since that would
-//! add load to a back end that is struggling |
+//! - Without a connection, it always retries, since nothing was sent.
+//! - If the connection breaks before the response is passed on, it retries if the method is
+//!   idempotent, the body was buffered, and the budget allows it.
+//! - After a timeout or an error status, it never retries, since that would add load to a back end
+//!   that is struggling.
 
 use std::pin::pin;
 use std::sync::atomic::Ordering::Relaxed;

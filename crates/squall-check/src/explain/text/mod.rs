@@ -2,8 +2,8 @@
 //!
 //! The most severe anomaly is shown in full, in at most twelve lines below its title: a timeline of
 //! the operations, the steps of the proof, and the size of the minimal counterexample. Other
-//! anomalies get one line each. For a run, [`story`] also shows each operation's time and node, and
-//! the nearby faults.
+//! anomalies get one line each. For a run, [`format_story`] also shows each operation's time and
+//! node, and the nearby faults.
 
 mod advice;
 mod story;
