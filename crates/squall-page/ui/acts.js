@@ -80,8 +80,8 @@ function tellError(error) {
 /** Does what these words say, at the moment that is shown if this run is played.
  * @param {string} words @param {boolean} goesOn whether time passes after that in any case */
 export async function act(words, goesOn = false) {
-  // What is seen has happened: the act comes after it. Programs cannot go back, but with a time
-  // they know that it is a page that asks, and that it waits for nothing.
+  // The action is scheduled just after the displayed moment. External programs cannot rewind, but
+  // the timestamp tells the server that the request comes from a page, which does not wait.
   const at = page.about.kind === 'play' ? Math.floor(page.run.clock(page.t)) + 1 : null;
   /** @type {Preview} */
   let preview = {};

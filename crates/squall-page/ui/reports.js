@@ -1,5 +1,5 @@
-// What real members have reported to this page over time: their verdict, counts and panel. The
-// rows of a run contain none of these, so the page keeps them for rewinding.
+// The history of a real cluster's verdict, counts and panel data. A run's rows contain none of
+// these, so the page keeps them for rewinding.
 
 import { isPast, page } from './moment.js';
 import { placeAt } from './run.js';

@@ -21,8 +21,8 @@ const CONFIRMATION_MS: i64 = 5_000;
 /// A member uses its own wall clock unless it differs from the majority's by more than this.
 const SKEW_MS_MAX: i64 = 1_000;
 
-/// What [`agreed_unix_time`] and [`earliest_unix_time`] add to the wall clock. A process runs only
-/// one member.
+/// The offsets from the wall clock for [`agreed_unix_time`] and [`earliest_unix_time`]. They can be
+/// global because a process runs only one member.
 static CORRECTION_MS: AtomicI64 = AtomicI64::new(0);
 static EARLIEST_CORRECTION_MS: AtomicI64 = AtomicI64::new(0);
 /// Whether a member has needed its peers' clocks, and whether it has had those of a majority.

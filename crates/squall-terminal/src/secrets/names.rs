@@ -109,7 +109,7 @@ const SETTINGS: &[&str] = &[
 pub(super) enum Certainty {
     /// Only if the value looks like one, as for `token` and `STRIPE_KEY`.
     Likely,
-    /// Whatever the value is, as for `password` and `API_KEY`.
+    /// The name alone marks the value as a secret, as `password` and `API_KEY` do.
     Certain,
 }
 

@@ -64,7 +64,7 @@ pub fn register_arguments(arguments: &[String]) {
         registry.add_embedded(argument, None);
     }
 
-    // The same command line gets the same names in every process, so it can read its earlier plans.
+    // Names depend only on the command line, so a later process can resolve them in a saved plan.
     let mut new = registry.dictionary.values().to_vec();
     new.retain(|value| known.binary_search(value).is_err());
     for argument in arguments {

@@ -1,4 +1,4 @@
-//! Who may delete messages. The operator grants that right, with a password or a token's claim.
+//! Authorizes the deletion of messages, by a password or a token's claim.
 
 use std::sync::Arc;
 

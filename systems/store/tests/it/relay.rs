@@ -31,7 +31,7 @@ struct Relay {
     attempts: Vec<Attempt>,
     /// The client's responses, with the numbers of their requests.
     responses: Vec<(u64, Result<Command, Refusal>)>,
-    /// What the subscribers that follow every group were sent.
+    /// The notifications sent to subscribers of all groups.
     notifications: Vec<Command>,
 }
 
