@@ -1,7 +1,9 @@
 //! Runs all members on this machine. They are real servers for `squall play --cluster`, which
 //! supplies the page and the faults.
 
+use std::hash::{BuildHasher, RandomState};
 use std::net::{Ipv4Addr, TcpListener};
+use std::ops::Range;
 use std::{env, fs};
 
 use clap::Parser;
@@ -14,10 +16,19 @@ use squall_terminal::out::{print_stderr, shell_quote};
 use crate::http::request_types;
 use crate::{PEER_PORT, Program, member};
 
+/// The candidates for `--port 0`. They lie below the range that the system assigns, where any new
+/// socket could take a member's port before that member starts, or while it is down.
+const PORTS: Range<u16> = 10_000..30_000;
+
+/// Returns a random port for the first member. A member whose port is in use gets another one.
+fn draw_port() -> u16 {
+    let [low, high, ..] = RandomState::new().hash_one(()).to_le_bytes();
+    PORTS.start + u16::from_le_bytes([low, high]) % (PORTS.end - PORTS.start)
+}
+
 pub(crate) fn run(program: &Program, args: &RunArgs, port: u16) -> Result<u8, Failure> {
-    let any_port = || TcpListener::bind((Ipv4Addr::LOCALHOST, 0));
-    let port = if port == 0 { any_port()?.local_addr()?.port() } else { port };
-    let listener = any_port()?;
+    let port = if port == 0 { draw_port() } else { port };
+    let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0))?;
     let services = listener.local_addr()?;
     let _services = member::start_services(listener)?;
 
