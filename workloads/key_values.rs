@@ -2,9 +2,6 @@
 
 use squall_world::Plan;
 
-/// The knob that makes the first value of each key 0, which programs often mistake for no value.
-pub(crate) const ZERO_VALUES_KNOB: &str = "zero_values";
-
 /// Gives each key values that are all different, and increase.
 #[derive(Clone)]
 pub(crate) struct KeyValues {
@@ -14,7 +11,7 @@ pub(crate) struct KeyValues {
 
 impl KeyValues {
     pub(crate) fn new(plan: &Plan) -> Self {
-        Self { unused_from: (plan.knobs.get(ZERO_VALUES_KNOB) == Some(&true.into())).then_some(0) }
+        Self { unused_from: (plan.knobs.workload.zero_values).then_some(0) }
     }
 
     /// Returns the value for `key` in the operation numbered `slot`.

@@ -1,9 +1,7 @@
 //! The conditions under which each workload's guarantee is expected to hold. `squall hunt` varies
 //! its runs only within them.
 
-use crate::kafka::client::SEVERAL_KEYS_KNOB;
-use crate::key_values::ZERO_VALUES_KNOB;
-use crate::pn_counter::client::SMALL_DELTAS_KNOB;
+use squall_world::knobs::WorkloadKnobs;
 
 /// The conditions for a workload, or for one of its built-in nodes.
 #[derive(Clone, Copy, Debug)]
@@ -26,10 +24,10 @@ pub struct Profile {
     pub measures_throughput: bool,
     /// The function whose responses contain written values.
     pub read: &'static str,
-    /// The knobs that make the workload's clients more demanding.
-    pub hunt_knobs: &'static [&'static str],
-    /// The knob that makes the clients prefer values such as 0, for some of the runs.
-    pub edge_values_knob: Option<&'static str>,
+    /// Makes the workload's clients more demanding.
+    pub intensify: fn(&mut WorkloadKnobs),
+    /// Makes the clients prefer values such as 0, for some of the runs.
+    pub prefer_edge_values: fn(&mut WorkloadKnobs),
     /// A manual function of a key and a value, with which a tiny run makes all its requests compete
     /// for one key. Workloads of registers need none.
     pub keyed_function: Option<&'static str>,
@@ -43,12 +41,13 @@ const DEFAULT_PROFILE: Profile = Profile {
     fault_intervals_ms: &[100, 300, 1_000, 3_000],
     measures_throughput: false,
     read: "read",
-    hunt_knobs: &[],
-    edge_values_knob: None,
+    intensify: |_| {},
+    prefer_edge_values: |_| {},
     keyed_function: None,
 };
 
-const WITH_ZEROS: Profile = Profile { edge_values_knob: Some(ZERO_VALUES_KNOB), ..DEFAULT_PROFILE };
+const WITH_ZEROS: Profile =
+    Profile { prefer_edge_values: |knobs| knobs.zero_values = true, ..DEFAULT_PROFILE };
 
 const CRASHES_AND_PARTITIONS: &[&str] = &["partition", "kill", "pause"];
 
@@ -91,8 +90,16 @@ const PROFILES: &[(&str, Option<&str>, Profile)] = &[
     ),
     ("consensus", None, Profile { keyed_function: Some("propose"), ..WITH_ZEROS }),
     ("store", None, WITH_ZEROS),
-    ("kafka", None, Profile { read: "poll", hunt_knobs: &[SEVERAL_KEYS_KNOB], ..DEFAULT_PROFILE }),
-    ("pn-counter", None, Profile { edge_values_knob: Some(SMALL_DELTAS_KNOB), ..DEFAULT_PROFILE }),
+    (
+        "kafka",
+        None,
+        Profile { read: "poll", intensify: |knobs| knobs.several_keys = true, ..DEFAULT_PROFILE },
+    ),
+    (
+        "pn-counter",
+        None,
+        Profile { prefer_edge_values: |knobs| knobs.small_deltas = true, ..DEFAULT_PROFILE },
+    ),
     ("txn-list-append", None, Profile { read: "txn", ..DEFAULT_PROFILE }),
     ("txn-rw-register", None, Profile { read: "txn", ..DEFAULT_PROFILE }),
     // A diary is kept in memory only.

@@ -20,7 +20,7 @@ pub(super) static BALANCE: Workload = Workload {
     timeout_ms: None,
     machine: |plan| {
         let servers = json!(SERVERS.names(plan)).to_string();
-        Box::new(Clients { servers, keys: plan.number_knob("key_count") })
+        Box::new(Clients { servers, keys: plan.knobs.workload.key_count })
     },
     check: super::check::check,
     figures: &["goodput"],

@@ -35,13 +35,13 @@ pub(super) const TIME_TO_LIVE: Duration = Duration::from_secs(2);
 pub(super) fn service_time(plan: &Plan, index: u64) -> Duration {
     let count = SERVERS.names(plan).len() as u64;
     let is_slow =
-        (index + mix(plan.seed) % count) % count < plan.number_knob("slow_servers").unwrap_or(0);
+        (index + mix(plan.seed) % count) % count < plan.knobs.workload.slow_servers.unwrap_or(0);
     SERVICE_TIME.saturating_mul(if is_slow { SLOW_FACTOR } else { 1 })
 }
 
 /// Returns the start and the end of the stall, if there is one.
 pub(super) fn stall_interval(plan: &Plan) -> Option<(Instant, Instant)> {
-    plan.number_knob("stall").map(|seconds| (STALL_AT, STALL_AT + Duration::from_secs(seconds)))
+    plan.knobs.workload.stall.map(|seconds| (STALL_AT, STALL_AT + Duration::from_secs(seconds)))
 }
 
 /// Returns a key's value at a given time. Its second part proves that a server computed it.

@@ -5,7 +5,6 @@ use squall_node::Random;
 use squall_world::Plan;
 
 use squall_workload::Body;
-use squall_workload::manual::ASKS;
 use squall_workload::manual::FIRST_WORKLOAD_VALUE;
 use squall_workload::slot_random;
 use squall_workload::topology;
@@ -25,7 +24,7 @@ pub(crate) static BROADCAST: Workload = Workload {
     concurrency_per_node: 1,
     timeout_ms: None,
     machine: |plan| {
-        let shape = plan.text_knob("topology").unwrap_or("grid");
+        let shape = plan.knobs.workload.topology.as_deref().unwrap_or("grid");
         let neighbours =
             topology::find(shape).map_or(topology::grid as _, |found| found.neighbours);
         let topology = Some(topology::to_json(&plan.nodes, neighbours));
@@ -80,7 +79,7 @@ pub(crate) struct SetClients {
 impl SetClients {
     pub(crate) fn new(plan: &Plan, protocol: &'static SetProtocol) -> Self {
         let (seed, next_slot) = (plan.seed, plan.ops.from);
-        let next_value = if plan.knobs.contains_key(ASKS) { FIRST_WORKLOAD_VALUE } else { 0 };
+        let next_value = if plan.knobs.clients.asks.is_some() { FIRST_WORKLOAD_VALUE } else { 0 };
         Self { protocol, topology: None, seed, next_slot, next_value }
     }
 

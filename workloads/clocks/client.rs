@@ -9,7 +9,6 @@ use squall_check::{checkers, clocks};
 use squall_node::Random;
 
 use squall_workload::Body;
-use squall_workload::manual::ASKS;
 use squall_workload::manual::FIRST_WORKLOAD_VALUE;
 use squall_workload::{Function, Machine, Request, Turn, Workload, field, truncate_for_display};
 
@@ -27,14 +26,15 @@ pub(crate) static CLOCKS: Workload = Workload {
     concurrency_per_node: 1,
     timeout_ms: None,
     machine: |plan| {
-        let letters_count = if plan.knobs.contains_key(ASKS) { FIRST_WORKLOAD_VALUE } else { 0 };
+        let letters_count =
+            if plan.knobs.clients.asks.is_some() { FIRST_WORKLOAD_VALUE } else { 0 };
         Box::new(ClockClients { nodes: plan.nodes.clone(), letters_count })
     },
     // Minimizing the history would not help, because the diaries contain all letters.
     check: |seen| {
         let checker = checkers::find("clocks").expect("the checker is listed in `CHECKERS`");
         let outcome = (checker.check)(seen.history, &CheckSettings::standard());
-        let is_calm = seen.faults.is_empty() && !seen.plan.knobs.contains_key(ASKS);
+        let is_calm = seen.faults.is_empty() && seen.plan.knobs.clients.asks.is_none();
         if is_calm { clocks::require_delivery(seen.history, outcome) } else { outcome }
     },
     figures: &["concurrent-count"],

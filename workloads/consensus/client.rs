@@ -22,7 +22,7 @@ pub(super) static CONSENSUS: Workload = Workload {
     concurrency_per_node: 2,
     timeout_ms: Some(|latency_ms| (50 * latency_ms).max(5_000)),
     machine: |plan| {
-        let workers = plan.number_knob("concurrency").unwrap_or(1);
+        let workers = plan.knobs.clients.concurrency.unwrap_or(1);
         Box::new(Proposers {
             workers,
             values: KeyValues::new(plan),

@@ -82,7 +82,7 @@ impl Clients {
         let nodes = plan.nodes.len();
         Self {
             nodes,
-            workers: plan.number_knob("concurrency").unwrap_or(2 * nodes as u64),
+            workers: plan.knobs.clients.concurrency.unwrap_or(2 * nodes as u64),
             slot_ns: plan.ops.gap_max_ns / 2,
             has_faults: !plan.events.is_empty(),
             damage_count: 0,

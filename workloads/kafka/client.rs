@@ -45,9 +45,6 @@ pub(crate) static KAFKA: Workload = Workload {
 
 /// One in this many operations is an `assign`.
 const ASSIGN_EVERY: u64 = 64;
-/// The knob with which clients consume several keys from their first poll on, and look up committed
-/// offsets often. Short runs would otherwise poll almost nothing.
-pub(crate) const SEVERAL_KEYS_KNOB: &str = "several_keys";
 /// With that knob, the frequency of `assign`, and the number of draws for its keys.
 const EAGER_ASSIGN_EVERY: u64 = 6;
 const EAGER_KEY_DRAWS: usize = 4;
@@ -66,7 +63,7 @@ struct KafkaClients {
     seed: u64,
     next_slot: u64,
     keys: ActiveKeys,
-    /// Whether the plan has [`SEVERAL_KEYS_KNOB`].
+    /// Whether the plan has the knob `several_keys`.
     is_eager: bool,
     /// The number of workers that read everything in the final phase.
     final_workers: usize,
@@ -93,8 +90,8 @@ struct KafkaClients {
 
 impl KafkaClients {
     fn new(plan: &Plan) -> Self {
-        let workers = plan.number_knob("concurrency").unwrap_or(plan.nodes.len() as u64);
-        let is_eager = plan.knobs.get(SEVERAL_KEYS_KNOB) == Some(&Value::Bool(true));
+        let workers = plan.knobs.clients.concurrency.unwrap_or(plan.nodes.len() as u64);
+        let is_eager = plan.knobs.workload.several_keys;
         Self {
             is_eager,
             final_workers: if is_eager { plan.nodes.len() } else { usize::MAX },

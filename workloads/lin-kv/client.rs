@@ -10,7 +10,7 @@ use squall_check::checkers::CheckSettings;
 use squall_check::linear::NilRead;
 use squall_collections::{SortedMap, SortedSet};
 use squall_node::{Duration, Random};
-use squall_world::Plan;
+use squall_world::{Plan, knobs};
 
 use squall_workload::Body;
 use squall_workload::{
@@ -45,7 +45,7 @@ const VALUES: u64 = 5;
 const OPERATIONS_PER_KEY: u64 = 24;
 
 fn check(seen: &CheckerInput<'_>) -> Outcome {
-    let is_initial = seen.plan.text_knob("nil_read") == Some("initial");
+    let is_initial = seen.plan.knobs.checks.nil_read == Some(knobs::NilRead::Initial);
     let nil_read = if is_initial { NilRead::Initial } else { NilRead::Any };
     let reading = CheckSettings { nil_read, is_keyed: Some(true), ..CheckSettings::standard() };
     seen.run_checker("register", &reading)
@@ -91,8 +91,7 @@ struct KeyGroup {
 
 impl LinKv {
     fn new(plan: &Plan) -> Self {
-        let functions = plan.text_knob("functions").unwrap_or("read,write,cas");
-        let has_cas = functions.split(',').any(|f| f == "cas");
+        let has_cas = plan.knobs.clients.uses_function("cas");
         let read_back = plan.has_servers().then(SortedMap::new);
         Self { nodes: plan.nodes.len(), has_cas, next_key: 0, groups: SortedMap::new(), read_back }
     }

@@ -10,7 +10,7 @@ use squall_workload::servers::Servers;
 pub(super) const SERVERS: Servers = Servers {
     count: 1,
     launch: |plan, _| {
-        let stall = Duration::from_secs(plan.number_knob("stall").unwrap_or(STALL_SECONDS));
+        let stall = Duration::from_secs(plan.knobs.workload.stall.unwrap_or(STALL_SECONDS));
         handler_launcher(FileServer { seed: plan.seed, stall, idle_at: SortedMap::new(), reads: 0 })
     },
 };

@@ -3,8 +3,8 @@
 use squall_check::{Outcome, Reason, ReasonCode, Verdict};
 use squall_collections::SortedSet;
 use squall_history::{Kind, Operation, Value};
-use squall_workload::operations::OperationSpec;
 use squall_workload::{CheckerInput, add_note};
+use squall_world::operations::OperationSpec;
 
 use super::client::REFUSALS;
 
@@ -12,9 +12,10 @@ use super::client::REFUSALS;
 const FAILURES_MIN: usize = 10;
 
 pub(super) fn check(seen: &CheckerInput<'_>) -> Outcome {
-    let (specs, operations) = (super::specs(seen.plan), seen.history.operations().list);
+    let (specs, operations) =
+        (&seen.plan.knobs.workload.operations, seen.history.operations().list);
     let mut outcome = Outcome::from_anomaly(None, specs.len());
-    for spec in &specs {
+    for spec in specs {
         let sent: Vec<_> = operations.iter().filter(|op| op.f() == spec.name).collect();
         if sent.iter().any(|op| op.outcome() == Kind::Ok) {
             for node in nodes_that_never_serve(&sent) {

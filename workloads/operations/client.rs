@@ -5,12 +5,11 @@ use std::sync::{Mutex, PoisonError};
 
 use serde_json::{Map, Value};
 use squall_node::Random;
-use squall_workload::operations::{
-    ArgumentSpec, CHOSEN_REQUESTS_KNOB, ChosenRequest, OLD_KEYS_KNOB, OPERATIONS, OperationSpec,
-    RESULT_KEY,
-};
 use squall_workload::{Body, Machine, ProbeRequests, Request, Turn, Workload, slot_random};
 use squall_world::Plan;
+use squall_world::operations::{
+    ArgumentSpec, ChosenRequest, OPERATIONS, OperationSpec, RESULT_KEY,
+};
 
 /// The errors by which a server declines a request in the course of its business.
 pub(super) const REFUSALS: [&str; 6] = [
@@ -23,7 +22,7 @@ pub(super) const REFUSALS: [&str; 6] = [
 ];
 /// The number of each operation's latest successes from which later arguments are drawn.
 const RECENT_MAX: usize = 8;
-/// With [`OLD_KEYS_KNOB`], one in this many requests has the keys of an earlier one.
+/// With the knob `old_keys`, one in this many requests has the keys of an earlier one.
 const OLD_KEY_ONE_IN: u64 = 4;
 
 pub(super) static WORKLOAD: Workload = Workload {
@@ -68,14 +67,14 @@ fn intern(name: &str) -> &'static str {
 
 impl OperationClients {
     fn new(plan: &Plan) -> Self {
-        let chosen = plan.knobs.get(CHOSEN_REQUESTS_KNOB).cloned();
+        let specs = plan.knobs.workload.operations.iter();
         Self {
-            specs: super::specs(plan).into_iter().map(|it| (intern(&it.name), it)).collect(),
+            specs: specs.map(|spec| (intern(&spec.name), spec.clone())).collect(),
             targets: plan.nodes.iter().filter(|it| plan.is_target(it)).cloned().collect(),
             seed: plan.seed,
             slots: plan.ops.to,
-            revisits_keys: plan.knobs.get(OLD_KEYS_KNOB) == Some(&true.into()),
-            chosen: chosen.and_then(|it| serde_json::from_value(it).ok()).unwrap_or_default(),
+            revisits_keys: plan.knobs.workload.old_keys,
+            chosen: plan.knobs.workload.chosen_requests.clone(),
             recent: BTreeMap::new(),
         }
     }

@@ -18,7 +18,7 @@ pub(crate) static PLACEMENT: Workload = Workload {
     concurrency_per_node: 1,
     timeout_ms: None,
     machine: |plan| {
-        let keys = plan.knobs.get("key_count").and_then(Value::as_u64);
+        let keys = plan.knobs.workload.key_count;
         Box::new(PlacementClients { keys: keys.unwrap_or(u64::MAX).max(1) })
     },
     check: |seen| placement::check(seen.history),

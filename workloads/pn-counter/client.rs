@@ -25,7 +25,7 @@ pub(crate) const COUNTER: Workload = Workload {
     concurrency_per_node: 1,
     timeout_ms: None,
     machine: |plan| {
-        let has_small_deltas = plan.knobs.get(SMALL_DELTAS_KNOB) == Some(&true.into());
+        let has_small_deltas = plan.knobs.workload.small_deltas;
         Box::new(CounterClients { allows_decrements: true, has_small_deltas })
     },
     check: |seen| seen.run_checker("counter", &CheckSettings::standard()),
@@ -42,9 +42,6 @@ pub(crate) struct CounterClients {
     pub(crate) allows_decrements: bool,
     pub(crate) has_small_deltas: bool,
 }
-
-/// The knob that makes three in four slots add -1, 0 or 1, so that additions often cancel out.
-pub(crate) const SMALL_DELTAS_KNOB: &str = "small_deltas";
 
 const READ: Request = Request { f: "read", value: String::new(), fields: String::new() };
 

@@ -100,13 +100,14 @@ struct LeasedJob {
 
 impl QueueClients {
     fn new(plan: &Plan) -> Self {
-        let workers = plan.number_knob("concurrency").unwrap_or(plan.nodes.len() as u64);
+        let workers = plan.knobs.clients.concurrency.unwrap_or(plan.nodes.len() as u64);
         let gap_ms = (plan.ops.gap_max_ns / 2).saturating_mul(workers) / 1_000_000;
-        let functions = ["fail", "heartbeat", "dead_letters"].map(|name| ("functions", name));
+        let functions = ["fail", "heartbeat", "dead_letters"];
         let fields = ["priority", "delay_ms", "attempts", "key", "limit", "lease_ms"];
-        let optional = functions.into_iter().chain(fields.map(|name| ("fields", name)));
-        let omitted = optional.filter(|(knob, name)| !plan.is_forwarded(knob, name));
-        let mut omitted: Vec<_> = omitted.map(|(_, name)| name).collect();
+        let clients = &plan.knobs.clients;
+        let mut omitted =
+            Vec::from_iter(functions.into_iter().filter(|f| !clients.uses_function(f)));
+        omitted.extend(fields.into_iter().filter(|field| !clients.forwards_field(field)));
         if omitted.contains(&"dead_letters") {
             // A job that ran out of attempts would look lost.
             omitted.push("attempts");

@@ -72,7 +72,7 @@ pub(super) const LEVELS: &[ConsistencyLevel] = &[
 ];
 
 fn consistency_level(plan: &Plan) -> &str {
-    plan.text_knob("consistency_models").unwrap_or_default().trim()
+    plan.knobs.checks.consistency_models.as_deref().unwrap_or_default().trim()
 }
 
 fn check(seen: &CheckerInput<'_>) -> Outcome {
@@ -121,16 +121,16 @@ fn key_request(f: &'static str, key: u64) -> Request {
 
 impl StoreClients {
     fn new(plan: &Plan) -> Self {
-        let workers = plan.knobs.get("concurrency").and_then(serde_json::Value::as_u64);
+        let workers = plan.knobs.clients.concurrency;
         let workers = workers.and_then(|count| usize::try_from(count).ok());
         let read_upto = vec![0; workers.unwrap_or(2 * plan.nodes.len())];
-        let has_private_keys = plan.knobs.contains_key("pipeline");
+        let has_private_keys = plan.knobs.clients.pipeline.is_some();
         Self {
             keys: 0,
             read_upto,
             has_private_keys,
             values: KeyValues::new(plan),
-            has_delete: plan.is_forwarded("functions", "delete"),
+            has_delete: plan.knobs.clients.uses_function("delete"),
             has_sessions: Guarantee::from_name(consistency_level(plan)).is_some(),
             has_servers: plan.has_servers(),
             is_durable: match StoreGuarantee::from_name(consistency_level(plan)) {

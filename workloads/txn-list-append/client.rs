@@ -42,7 +42,7 @@ pub(crate) const APPEND_WORKLOAD: Workload = Workload {
 };
 
 pub(crate) fn check(seen: &CheckerInput<'_>, checker: &str) -> Outcome {
-    let names = seen.plan.text_knob("consistency_models").unwrap_or_default();
+    let names = seen.plan.knobs.checks.consistency_models.as_deref().unwrap_or_default();
     let models = names.split(',').filter_map(|name| Model::from_name(name.trim())).collect();
     let mut outcome =
         seen.run_checker(checker, &CheckSettings { models, ..CheckSettings::standard() });
@@ -84,7 +84,7 @@ pub(crate) struct Transactions {
 
 impl Transactions {
     pub(crate) fn new(plan: &Plan, write: &'static str) -> Self {
-        let length_max = plan.number_knob("max_txn_length").unwrap_or(4).max(1);
+        let length_max = plan.knobs.workload.max_txn_length.unwrap_or(4).max(1);
         let (seed, next_slot) = (plan.seed, plan.ops.from);
         let (keys, zero_reads) = (ActiveKeys::new(plan), SortedMap::new());
         let (read_back, nodes) = (plan.has_servers().then(SortedMap::new), plan.nodes.len());
@@ -130,9 +130,9 @@ pub(crate) struct ActiveKeys {
 
 impl ActiveKeys {
     pub(crate) fn new(plan: &Plan) -> Self {
-        let knob = |name: &str, usual: u64| plan.number_knob(name).unwrap_or(usual).max(1);
-        let keys = (0..knob("key_count", 10)).map(|key| (key, 0)).collect();
-        Self { keys, writes_max: knob("max_writes_per_key", 16) }
+        let knobs = &plan.knobs.workload;
+        let keys = (0..knobs.key_count.unwrap_or(10).max(1)).map(|key| (key, 0)).collect();
+        Self { keys, writes_max: knobs.max_writes_per_key.unwrap_or(16).max(1) }
     }
 
     /// Draws a key to read.

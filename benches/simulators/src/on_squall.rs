@@ -102,7 +102,7 @@ fn plan(nodes: u32) -> Arc<Plan> {
         seed: 1,
         clock: ClockKind::Virtual,
         nodes: (0..nodes).map(|number| format!("n{number}")).collect(),
-        knobs: BTreeMap::new(),
+        knobs: squall_world::knobs::Knobs::default(),
         network: NetworkPlan { latency_us, dist: Shape::Constant },
         disk: DiskPlan { sync_us: [200, 1_000], read_us: [0, 0] },
         phases: PhasesPlan { main_ms: 0, recovery_ms: 0 },

@@ -163,14 +163,6 @@ pub trait Session {
         Box::pin(async { Err(refusal(MALFORMED_REPLY_CODE, "the client cannot send commands")) })
     }
 
-    /// Leaves repetitions out of the texts of errors. Those texts are part of a run's hash, so
-    /// older plans must do without this.
-    fn shorten_errors(&mut self) {}
-
-    /// Makes errors quote the title of an HTML page instead of its markup. Older plans must do
-    /// without this too.
-    fn summarize_pages(&mut self) {}
-
     /// Returns the HTTP status with which the latest request ended, once.
     fn take_status(&mut self) -> Option<HttpStatus> {
         None

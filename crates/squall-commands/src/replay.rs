@@ -12,19 +12,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use squall_terminal::files::read_text;
-use squall_workbench::{
-    CheckedRun, Difference, MinimizeError, MinimizeOptions, RunVerdict, SavedRunDir, Store,
-    check_run, check_saved_run, has_program, register_inputs, restore_secrets, run_with_trace,
-    shim,
-};
+use squall_world::knobs::Knobs;
 use squall_world::{ClockKind, Plan};
 
 pub(crate) use self::inputs::ChangedInputs;
 pub(crate) use self::inputs::list as list_names;
 use self::previous::PreviousRun;
 pub(crate) use self::previous::{has_hash, has_plan_changed};
-pub(crate) use self::relocate::{find_copied_directory, path_values, repository_root};
-use squall_workbench::hunt;
+pub(crate) use self::relocate::{find_copied_directory, repository_root, visit_paths};
+use squall_workbench::{
+    CheckedRun, Difference, MinimizeError, MinimizeOptions, RunVerdict, SavedRunDir, Store,
+    check_run, check_saved_run, hunt, register_inputs, restore_secrets, run_with_trace, shim,
+};
 
 use crate::cli::ReplayArgs;
 use crate::closing_line::closing_line;
@@ -249,13 +248,18 @@ pub(crate) fn prepare_plan(
     }
     if bin.is_some() {
         // These knobs describe the nodes that the program replaces.
-        let mut replaced = vec!["bin", "bins", "impl", "own_node", "functions", "vouched"];
-        replaced.extend(plan.knobs.contains_key("impl").then_some("progress"));
-        plan.knobs.retain(|name, _| !replaced.contains(&name.as_str()));
+        let Knobs { nodes, clients, .. } = &mut plan.knobs;
+        clients.progress &= nodes.built_in.is_none();
+        clients.functions = None;
+        nodes.bin = None;
+        nodes.bins.clear();
+        nodes.built_in = None;
+        nodes.own_node = false;
+        nodes.vouched = false;
     }
     relocate_programs(&mut plan, file, is_of_run);
     if let Some(program) = bin {
-        plan.knobs.insert("bin".to_owned(), find_program(program)?.to_string_lossy().into());
+        plan.knobs.nodes.bin = Some(find_program(program)?);
     }
     supply_secrets(&mut plan)?;
     shims::configure_shims(&mut plan, bin.is_some())?;
@@ -279,12 +283,12 @@ fn relocate_programs(plan: &mut Plan, file: &Path, is_of_run: bool) {
         print_stderr(&format!("squall: using {}", escape_for_display(&path.to_string_lossy())));
     }
     if let Some(program) =
-        plan.text_knob("bin").filter(|it| relocate::is_in_other_checkout(it, file))
+        plan.knobs.nodes.bin.as_ref().filter(|it| relocate::is_in_other_checkout(it, file))
     {
         print_stderr(&format!(
             "squall: the program is not in this checkout, so running {} instead; use --bin to \
              select a different one",
-            escape_for_display(program)
+            escape_for_display(&program.to_string_lossy())
         ));
     }
 }
@@ -392,7 +396,7 @@ fn have_built_in_nodes_changed(
     checked: &CheckedRun,
     dir: &Path,
 ) -> Result<bool, Failure> {
-    if has_program(plan) || replay_without_saving(plan)?.0.hash != checked.hash {
+    if plan.has_program() || replay_without_saving(plan)?.0.hash != checked.hash {
         return Ok(false);
     }
     let trace = fs::read_to_string(dir.join("trace.jsonl")).unwrap_or_default();
@@ -505,7 +509,7 @@ impl ReplayComparison {
 fn is_program_modified(plan: &Plan, dir: Option<&Path>) -> bool {
     let written = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
     let ended = dir.and_then(|dir| written(&dir.join("results.json")));
-    let (Some(ended), Some(program)) = (ended, plan.text_knob("bin").map(Path::new)) else {
+    let (Some(ended), Some(program)) = (ended, plan.knobs.nodes.bin.as_deref()) else {
         return false;
     };
     if shim::is_go_source(program) {
@@ -609,7 +613,7 @@ fn format_expectation(plan: &Plan, checked: &CheckedRun) -> Option<String> {
 
     // A pass on a previously failing plan means that the program was fixed.
     let was_broken = expect.verdict == RunVerdict::Broken.as_str();
-    if was_broken && checked.word == RunVerdict::Held && has_program(plan) {
+    if was_broken && checked.word == RunVerdict::Held && plan.has_program() {
         return Some(format!("  {} this plan failed before and now passes\n", paint.success("✓")));
     }
 

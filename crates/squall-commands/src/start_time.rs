@@ -6,12 +6,9 @@ use jiff::Timestamp;
 use jiff::civil::DateTime;
 use jiff::tz::Offset;
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use squall_terminal::exit::Failure;
 use squall_world::{ClockKind, Plan};
 
-/// The knob of a plan of servers that holds its start time.
-pub(crate) const START_TIME_KNOB: &str = "start_time";
 /// The default of the flag, for scripts that make many repeatable runs.
 const VARIABLE: &str = "SQUALL_START_TIME";
 const DAY_SECONDS: i64 = 86_400;
@@ -51,12 +48,12 @@ impl StartTime {
 
     /// Returns `None` for the plans of older versions, which keep their fixed date.
     pub(crate) fn of(plan: &Plan) -> Result<Option<Self>, Failure> {
-        let time = plan.knobs.get(START_TIME_KNOB).map(Self::deserialize).transpose();
-        time.map_err(|error| Failure::data(format!("the plan's knob {START_TIME_KNOB}: {error}")))
+        let time = plan.knobs.servers.start_time.clone().map(Self::try_from).transpose();
+        time.map_err(|error| Failure::data(format!("the plan's knob start_time: {error}")))
     }
 
     pub(crate) fn add_to(self, plan: &mut Plan) {
-        plan.knobs.insert(START_TIME_KNOB.to_owned(), json!(self));
+        plan.knobs.servers.start_time = Some(self.into());
     }
 
     pub(crate) const fn as_ns(self) -> u64 {

@@ -10,9 +10,8 @@ use squall_terminal::out::Painter;
 use squall_terminal::secrets::{Masker, mask_json};
 use squall_terminal::stop;
 use squall_view::{EventSequence, StepKind};
-use squall_workbench::manifest;
 use squall_workbench::{
-    CheckedRun, RunVerdict, explain_run, explain_servers, has_program, mark_needed_messages,
+    CheckedRun, RunVerdict, explain_run, explain_servers, manifest, mark_needed_messages,
     write_event_sequence,
 };
 use squall_world::{Plan, real};
@@ -88,8 +87,9 @@ pub(crate) fn create(plan: &Plan, checked: &CheckedRun, dir: &Path) -> Option<Ev
         (Some(Ok(story)), _) => story,
         (refusal, Ok(activity)) => {
             // The runs of `squall test` are too long to repeat for this.
-            let is_compared =
-                plan.boot().is_some() && !plan.events.is_empty() && checked.livelock().is_none();
+            let is_compared = plan.knobs.servers.boot.is_some()
+                && !plan.events.is_empty()
+                && checked.livelock().is_none();
             let fault_free =
                 (is_compared && !stop::is_requested()).then(|| activity_without_faults(plan).ok());
             let fault_free = fault_free.flatten().unwrap_or_default();
@@ -176,7 +176,7 @@ fn explain_nodes(
     dir: &Path,
 ) -> EventSequence {
     // Built-in nodes and servers have no source of the user's to miss.
-    if !has_program(plan) || plan.has_servers() {
+    if !plan.has_program() || plan.has_servers() {
         return explain_run(trace, (plan, checked), stop::flag());
     }
 

@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use crate::cli::ViewArgs;
 use crate::platform;
-use crate::replay::{path_values, read_plan};
+use crate::replay::{read_plan, visit_paths};
 use crate::runs::{self, Location, SavedRun};
 use crate::saved::LoadedRun;
 use squall_page::{Port, RunSource, SourceHandle, assets, serve};
@@ -80,8 +80,11 @@ fn input_files(run: &Location) -> Vec<PathBuf> {
     files.push(run.plan_file.clone());
 
     if let Ok(mut plan) = read_plan(&run.plan_file) {
-        let paths = path_values(&mut plan).filter_map(|value| value.as_str().map(PathBuf::from));
-        files.extend(paths.filter(|path| path.is_file()));
+        visit_paths(&mut plan, &mut |path| {
+            if path.is_file() {
+                files.push(path.clone());
+            }
+        });
     }
     files
 }

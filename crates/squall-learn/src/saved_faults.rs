@@ -23,8 +23,6 @@ const SAVED_PLAN: OutputKind = OutputKind {
     description: "a plan",
     is_own: |text| text.starts_with("{\n  \"format\": \"squall-plan\","),
 };
-/// The knobs that select the buggy node. Without them, a plan runs a correct one.
-const NODE_KNOBS: &[&str] = &["bin", "bins", "args", "node_cwd", "vouched", "shim", "asserts"];
 
 /// Saves the faults of a failing run, provided that a correct node survives them.
 pub(crate) fn run(args: &SaveFaultsArgs) -> Result<u8, Failure> {
@@ -103,7 +101,14 @@ fn rejection_reason(plan: &Plan, dir: &Path, workload: &str) -> Result<Option<St
 /// Removes the buggy node from a plan, along with the edits, which refer to that node's messages.
 fn without_node_settings(plan: &Plan) -> Plan {
     let mut plan = plan.clone();
-    plan.knobs.retain(|name, _| !NODE_KNOBS.contains(&name.as_str()));
+    let nodes = &mut plan.knobs.nodes;
+    nodes.bin = None;
+    nodes.bins.clear();
+    nodes.args.clear();
+    nodes.node_cwd = None;
+    nodes.vouched = false;
+    nodes.shim = false;
+    plan.knobs.checks.asserts.clear();
     Plan { clock: ClockKind::Virtual, edits: Vec::new(), expect: None, ..plan }
 }
 
@@ -115,7 +120,7 @@ pub(crate) fn load_saved_plan(dir: &Path, program: &Path) -> Result<Option<Plan>
     }
     let damaged = |why: Failure| Failure::data(format!("{}; delete this file", why.text()));
     let mut plan = replay::read_plan(&path).map_err(damaged)?;
-    plan.knobs.remove("impl");
-    plan.knobs.insert("bin".to_owned(), program.to_string_lossy().into());
+    plan.knobs.nodes.built_in = None;
+    plan.knobs.nodes.bin = Some(program.to_owned());
     Ok(Some(plan))
 }

@@ -3,22 +3,10 @@
 use std::path::PathBuf;
 use std::process::Stdio;
 
-use serde::{Deserialize, Serialize};
+use squall_world::knobs::Backend;
 
 use crate::protocol::{HolderRole, NamespaceConfig};
 use crate::{compose, switch};
-
-/// A way to run machines and connect them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum Backend {
-    /// Unprivileged Linux namespaces, connected by the packet switch.
-    Namespaces,
-    /// Containers, connected by the packet switch.
-    Compose,
-    /// Ordinary processes, connected by TCP proxies on the loopback interface.
-    Proxies,
-}
 
 /// The reason why a feature is unavailable.
 #[derive(Clone, Debug)]
@@ -29,58 +17,43 @@ pub struct Unavailable {
     pub remedy: &'static str,
 }
 
-impl Backend {
-    /// All back ends.
-    pub const ALL: [Self; 3] = [Self::Namespaces, Self::Compose, Self::Proxies];
-
-    /// Returns the name on the command line and in reports.
-    #[must_use]
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Namespaces => "namespaces",
-            Self::Compose => "compose",
-            Self::Proxies => "proxies",
-        }
+/// Tries a back end.
+///
+/// # Errors
+/// Fails if it does not work on this computer.
+pub fn check_backend(backend: Backend) -> Result<(), Unavailable> {
+    match backend {
+        Backend::Namespaces => probe_namespaces(false)
+            .map_err(|why| Unavailable { why, remedy: namespace_setup_hint() }),
+        Backend::Compose => compose::find_compose_command().map(drop).map_err(|why| Unavailable {
+            why,
+            remedy: "install Docker with Compose, start it, and check that docker ps works",
+        }),
+        Backend::Proxies => crate::proxies::check_loopback().map_err(|error| Unavailable {
+            why: format!("cannot listen on 127.0.0.1: {error}"),
+            remedy: "check the loopback interface: ip address show lo",
+        }),
     }
+}
 
-    /// Tries the back end.
-    ///
-    /// # Errors
-    /// Fails if it does not work on this computer.
-    pub fn check(self) -> Result<(), Unavailable> {
-        match self {
-            Self::Namespaces => probe_namespaces(false)
-                .map_err(|why| Unavailable { why, remedy: namespace_setup_hint() }),
-            Self::Compose => compose::find_compose_command().map(drop).map_err(|why| Unavailable {
-                why,
-                remedy: "install Docker with Compose, start it, and check that docker ps works",
-            }),
-            Self::Proxies => crate::proxies::check_loopback().map_err(|error| Unavailable {
-                why: format!("cannot listen on 127.0.0.1: {error}"),
-                remedy: "check the loopback interface: ip address show lo",
-            }),
-        }
+/// Tries a disk that can lose power.
+///
+/// # Errors
+/// Fails if the back end or this computer has none.
+pub fn check_power_loss(backend: Backend) -> Result<(), Unavailable> {
+    if backend != Backend::Namespaces {
+        let why = format!("the {} back end cannot discard unsynced writes", backend.name());
+        let is_fallback = backend == Backend::Proxies && cfg!(target_os = "linux");
+        return Err(match is_fallback.then(|| check_backend(Backend::Namespaces)) {
+            Some(Err(cause)) => {
+                let why = format!("{why}, and namespaces are unavailable: {}", cause.why);
+                Unavailable { why, ..cause }
+            }
+            _ => Unavailable { why, remedy: "use kill, or the namespaces back end on Linux" },
+        });
     }
-
-    /// Tries a disk that can lose power.
-    ///
-    /// # Errors
-    /// Fails if this back end or this computer has none.
-    pub fn check_supports_power_loss(self) -> Result<(), Unavailable> {
-        if self != Self::Namespaces {
-            let why = format!("the {} back end cannot discard unsynced writes", self.name());
-            let is_fallback = self == Self::Proxies && cfg!(target_os = "linux");
-            return Err(match is_fallback.then(|| Self::Namespaces.check()) {
-                Some(Err(cause)) => {
-                    let why = format!("{why}, and namespaces are unavailable: {}", cause.why);
-                    Unavailable { why, ..cause }
-                }
-                _ => Unavailable { why, remedy: "use kill, or the namespaces back end on Linux" },
-            });
-        }
-        let remedy = "enable FUSE: sudo modprobe fuse; in a container, add --device /dev/fuse";
-        probe_namespaces(true).map_err(|why| Unavailable { why, remedy })
-    }
+    let remedy = "enable FUSE: sudo modprobe fuse; in a container, add --device /dev/fuse";
+    probe_namespaces(true).map_err(|why| Unavailable { why, remedy })
 }
 
 /// Returns how to enable unprivileged namespaces on this computer.

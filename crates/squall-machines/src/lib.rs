@@ -55,10 +55,11 @@ use std::net::Ipv4Addr;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use squall_world::knobs::Backend;
 use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use self::attribution::{Attribution, Owner, ServedRequest};
-pub use self::backend::{Backend, Unavailable};
+pub use self::backend::{Unavailable, check_backend, check_power_loss};
 pub use self::clock::Clock;
 pub use self::compose::{
     ComposeFile, ComposeStep, Service, SimulatedService, docker_version, published_address,

@@ -7,6 +7,7 @@ use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use squall_world::knobs::Backend;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::spawn_local;
 
@@ -20,7 +21,8 @@ use crate::sdk_files::SdkFiles;
 use crate::simulation::{Identity, Simulation, SimulationConfig};
 use crate::switch::{self, Address, Switch};
 use crate::{
-    Backend, Change, Damage, Exit, LaunchSpec, MachinesConfig, ProvisionedMachine, Status, Stream,
+    Change, Damage, Exit, LaunchSpec, MachinesConfig, ProvisionedMachine, Status, Stream,
+    check_backend,
 };
 
 /// The machines of a run. Dropping them kills their processes and removes their data.
@@ -64,7 +66,7 @@ impl Machines {
         let mut machines = Self::without_driver(&blueprint, addresses, proxies)?;
         machines.scratch_dir = unused_dir_path();
         machines.is_client_machine_on_switch = match backend {
-            Backend::Compose => Backend::Namespaces.check().is_ok(),
+            Backend::Compose => check_backend(Backend::Namespaces).is_ok(),
             other => *other == Backend::Namespaces,
         };
         let mut holders = Holders::default();

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use squall_node::Random;
 use squall_workload::ProbeRequests;
-use squall_workload::operations::OPERATIONS;
+use squall_world::operations::OPERATIONS;
 use squall_world::real;
 
 use crate::new_finding;
@@ -75,7 +75,7 @@ impl Cluster {
         let written: Vec<_> = written.map(|(it, _)| it.clone()).collect();
         let mut witnesses = self.witnesses.clone();
         let plan = &connector.config.plan;
-        if let Some(reseed) = plan.reseeds().last() {
+        if let Some(reseed) = plan.knobs.servers.reseeds.last() {
             Random::new(reseed.seed).shuffle(&mut witnesses);
             witnesses.truncate(SAMPLED_WITNESSES_PER_NODE * plan.nodes.len());
         }

@@ -63,13 +63,13 @@ use std::sync::{Arc, mpsc};
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use squall_clients::Capabilities;
 use squall_machines::Links;
 use squall_node::{ActorId, mix};
 use squall_terminal::exit::Failure;
 use squall_workload::Workload;
-use squall_workload::operations::{OPERATIONS, OperationSpec};
+use squall_world::knobs::{ClusterKnob, NameList};
+use squall_world::operations::OperationSpec;
 use squall_world::{End, Finding, Plan, Report, World, real};
 use tokio::sync::Notify;
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
@@ -89,48 +89,14 @@ use self::simulated::RemoteClock;
 pub use self::simulated::SimulatedServers;
 pub use self::waits::{longest_wait, simulated_time};
 pub use squall_machines::{
-    Backend, ChangeKind, ChangedFiles, Clock, Environment, FileChange, HttpMessage, NodeDisk,
-    ShimCommand, ShimLauncher, Simulation, Snapshots, Status, Unavailable, command, docker_version,
-    holder_main, published_address,
+    ChangeKind, ChangedFiles, Clock, Environment, FileChange, HttpMessage, NodeDisk, ShimCommand,
+    ShimLauncher, Simulation, Snapshots, Status, Unavailable, check_backend, check_power_loss,
+    command, docker_version, holder_main, published_address,
 };
 
 /// The start of each line of an error that names a feature which a server was refused.
 #[doc(hidden)]
 pub const MISSING_FEATURE: &str = "simulated machines lack";
-
-/// The knob that is 3 in new plans. Below that, errors quote the markup of an HTML page. Below 2,
-/// message storms have no default limit, and errors may repeat an HTTP status. Without it, `setup`
-/// starts as soon as the ports are open, the final writes are not renumbered, and
-/// [`Environment::has_legacy_compose`] applies.
-pub const REVISION_KNOB: &str = "cluster_revision";
-
-/// The value of a plan's `cluster` knob.
-#[derive(Clone, Debug, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ClusterKnob {
-    /// The cluster file. A replay reads it again, so that it tests the current configuration.
-    pub file: PathBuf,
-    /// The value of `--client`, if it was given.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub client: Option<String>,
-    /// The back end.
-    pub network: Backend,
-    /// Whether the disks can lose power.
-    pub power: bool,
-    /// The nodes that serve clients.
-    pub targets: Vec<String>,
-    /// Whether `--keep-ports` was given.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub keep_ports: bool,
-}
-
-impl ClusterKnob {
-    /// Returns a plan's knob, or `None` if the plan has no valid one.
-    #[must_use]
-    pub fn from_plan(plan: &Plan) -> Option<Self> {
-        serde_json::from_value(plan.knobs.get(real::CLUSTER)?.clone()).ok()
-    }
-}
 
 /// Running servers. Dropping this value stops them and removes their data.
 #[derive(Debug)]
@@ -170,8 +136,12 @@ impl Servers {
         logs: PathBuf,
         mut simulation: Option<(PathBuf, Environment)>,
     ) -> Result<(Self, Launch), Failure> {
-        let knob = ClusterKnob::from_plan(plan)
-            .ok_or_else(|| Failure::data("the plan's knob cluster is invalid"))?;
+        let knob = plan
+            .knobs
+            .servers
+            .cluster
+            .clone()
+            .ok_or_else(|| Failure::data("the plan has no knob cluster"))?;
         let overrides = Overrides { workload: Some(workload.name), client: knob.client.as_deref() };
         let file = match &mut simulation {
             Some((_, environment)) => {
@@ -187,7 +157,8 @@ impl Servers {
             None => ClusterFile::read(&knob.file, overrides)?,
         };
         if !file.services.is_empty() {
-            plan.knobs.insert(real::IMAGES_KNOB.to_owned(), file.image_digests().collect());
+            let owned = |(service, digest): (&str, &str)| (service.to_owned(), digest.to_owned());
+            plan.knobs.servers.images = file.image_digests().map(owned).collect();
         }
         check_file_fits_plan(&file, plan, &knob)?;
         if let Some(dir) = &file.drivers.antithesis_dir {
@@ -195,7 +166,7 @@ impl Servers {
             let (_, environment) = simulation.as_mut().ok_or_else(needs_simulation)?;
             environment.mounts.push((dir.clone(), "/opt/antithesis".into()));
         }
-        plan.knobs.remove(real::FOLLOWERS_KNOB);
+        plan.knobs.servers.followers.clear();
         let latency = Duration::from_micros(plan.network.latency_us);
         let links = Links::new(plan.nodes.len(), latency, plan.seed);
         let has_output = simulation.is_some().then(|| Arc::new(Notify::new()));
@@ -241,7 +212,7 @@ impl Servers {
             record_capabilities(plan, workload, abilities);
         }
         if !info.followers.is_empty() {
-            plan.knobs.insert(real::FOLLOWERS_KNOB.to_owned(), info.followers.into());
+            plan.knobs.servers.followers = info.followers;
         }
         self.addresses = info.addresses;
     }
@@ -371,8 +342,7 @@ fn check_file_fits_plan(
 
 /// Returns the name of an operation of the plan that the file can no longer send.
 fn find_changed_operation(plan: &Plan, file: &ClusterFile) -> Option<String> {
-    let planned: Vec<OperationSpec> =
-        serde_json::from_value(plan.knobs.get(OPERATIONS)?.clone()).ok()?;
+    let planned = plan.knobs.workload.operations.clone();
     let is_known = |old: &OperationSpec| {
         file.operations
             .iter()
@@ -387,13 +357,10 @@ fn record_capabilities(plan: &mut Plan, workload: &Workload, abilities: &Capabil
     let supports =
         |name: &&str| abilities.functions.as_ref().is_none_or(|it| it.iter().any(|f| f == name));
     let functions: Vec<_> = all.filter(supports).collect();
-    plan.knobs.retain(|name, _| name != "functions" && name != "fields");
-    if functions.len() < workload.functions.len() {
-        plan.knobs.insert("functions".to_owned(), functions.join(",").into());
-    }
-    if let Some(fields) = &abilities.fields {
-        plan.knobs.insert("fields".to_owned(), fields.join(",").into());
-    }
+    let clients = &mut plan.knobs.clients;
+    let lacks_some = functions.len() < workload.functions.len();
+    clients.functions = lacks_some.then(|| NameList::new(&functions));
+    clients.fields = abilities.fields.as_deref().map(NameList::new);
 }
 
 fn new_finding(code: &'static str, node: String, what: String, raw: String, help: &str) -> Finding {

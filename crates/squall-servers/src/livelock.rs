@@ -5,7 +5,7 @@
 
 use squall_machines::{Storm, StormLimit};
 use squall_world::Finding;
-use squall_world::real::{MESSAGE_STORM, NOT_READY, STORM_LIMIT_KNOB};
+use squall_world::real::{MESSAGE_STORM, NOT_READY};
 use tokio::sync::mpsc::UnboundedReceiver;
 
 use crate::new_finding;
@@ -31,10 +31,8 @@ pub(crate) enum Livelock {
 impl Connector {
     /// Sets the limit for storms, in a simulation.
     pub(crate) fn limit_storms(&self, awaits_readiness: bool) {
-        let limit = match self.config.plan.number_knob(STORM_LIMIT_KNOB) {
+        let limit = match self.config.plan.knobs.checks.storm_limit {
             Some(messages) => StormLimit::new(messages, messages),
-            // Older plans must keep their hashes.
-            None if !self.config.has_revision(2) => return,
             None if awaits_readiness => StormLimit::new(MESSAGES_MAX, UNREADY_REPETITIONS_MAX),
             None => StormLimit::new(MESSAGES_MAX, REPETITIONS_MAX),
         };

@@ -18,7 +18,7 @@ impl Connector {
     /// Logs in once for each of the workload's clients. Fails with the index of a node.
     pub(crate) async fn log_in(&self, protocol: &dyn Protocol) -> Result<(), (usize, Refusal)> {
         let _wait = Wait::begin("the clients to log in");
-        let clients = self.config.plan.number_knob("concurrency").unwrap_or(1);
+        let clients = self.config.plan.knobs.clients.concurrency.unwrap_or(1);
         let count = usize::try_from(clients).unwrap_or(LOGINS_MAX).clamp(1, LOGINS_MAX);
 
         // The clients are spread over the nodes in the same way.
@@ -36,7 +36,7 @@ impl Connector {
         index: usize,
         node: usize,
     ) -> Result<(), Refusal> {
-        let deadline = Instant::now() + self.config.timeout("init_timeout_ms");
+        let deadline = Instant::now() + self.config.init_timeout();
         let mut pause = FIRST_PAUSE;
         loop {
             let attempt = protocol.log_in(self.target(node, PROBE_CLIENT), index);

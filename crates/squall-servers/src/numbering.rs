@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use serde_json::Value;
 use squall_workload::Request;
-use squall_workload::operations::{ArgumentSpec, OperationSpec};
+use squall_world::operations::{ArgumentSpec, OperationSpec};
 
 /// The highest numbers that the load has sent.
 #[derive(Default)]

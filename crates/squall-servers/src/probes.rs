@@ -14,9 +14,9 @@ use squall_world::Finding;
 use squall_world::real::{FOLLOWER_DOWN, REFUSES_WRITES};
 use tokio::time::{Instant, sleep, timeout};
 
+use crate::new_finding;
 use crate::sessions::{Connector, PORT_POLL_INTERVAL, timeout_refusal};
 use crate::waits::Wait;
-use crate::{REVISION_KNOB, new_finding};
 
 /// How long a node must refuse requests that another one serves before it counts as a follower.
 const FOLLOWER_GRACE: Duration = Duration::from_secs(3);
@@ -76,15 +76,13 @@ impl Connector {
                 SendOutcome::Pipelined(response) => response.await,
             }
         };
-        timeout(self.config.timeout("rpc_timeout_ms"), response)
-            .await
-            .unwrap_or(Err(timeout_refusal()))
+        timeout(self.config.rpc_timeout(), response).await.unwrap_or(Err(timeout_refusal()))
     }
 
     async fn probe_readiness(&self, node: usize, request: Option<&Request>) -> Readiness {
         let mut session = self.new_session(node, "c0");
         let request = request.filter(|request| self.nodes_for(request.f).contains(&node));
-        let prepared = timeout(self.config.timeout("rpc_timeout_ms"), session.prepare()).await;
+        let prepared = timeout(self.config.rpc_timeout(), session.prepare()).await;
         let response = match (prepared.unwrap_or(Err(timeout_refusal())), request) {
             (Err(error), _) => return Readiness::Starting(error.text),
             (Ok(()), Some(request)) => self.send(&mut *session, request).await,
@@ -107,7 +105,7 @@ impl Connector {
         states: &RefCell<BTreeMap<usize, Readiness>>,
     ) {
         let (file, mut served_at) = (&self.config.file, None);
-        let grace = FOLLOWER_GRACE.min(self.config.timeout("init_timeout_ms") / 2);
+        let grace = FOLLOWER_GRACE.min(self.config.init_timeout() / 2);
         let mut wait = Wait::begin("the servers to respond");
         loop {
             for node in self.client_facing_nodes() {
@@ -169,17 +167,13 @@ impl Connector {
         let _wait = Wait::begin("the final writes to succeed");
 
         // Such writes are unlikely to succeed, and an application's error pages can be expensive.
-        let backs_off = self.config.has_revision(3)
-            && self.config.plan.events.is_empty()
+        let backs_off = self.config.plan.events.is_empty()
             && self.errors.has_only_rejected_writes(&self.config.file.operations);
         for write in writes {
             let mut pause = 5 * PORT_POLL_INTERVAL;
-            let renumbered = match self.config.plan.knobs.contains_key(REVISION_KNOB) {
-                true => self.numbering.renumber(&self.config.file.operations, write),
-                false => write.clone(),
-            };
+            let renumbered = self.numbering.renumber(&self.config.file.operations, write);
             let targets = self.nodes_for(write.f);
-            let deadline = Instant::now() + self.config.timeout("init_timeout_ms");
+            let deadline = Instant::now() + self.config.init_timeout();
             loop {
                 let node = targets[turn % targets.len()];
                 let is_original =
@@ -226,10 +220,7 @@ impl Connector {
             .into_iter()
             .filter(|it| !plan.may_lose_node(&plan.nodes[*it]))
         {
-            if timeout(self.config.timeout("init_timeout_ms"), self.wait_for_port(node))
-                .await
-                .is_err()
-            {
+            if timeout(self.config.init_timeout(), self.wait_for_port(node)).await.is_err() {
                 let name = plan.nodes[node].clone();
                 let what = format!("{name} accepted no connection after the last fault");
                 return Some(new_finding(FOLLOWER_DOWN, name, what, String::new(), "read its log"));

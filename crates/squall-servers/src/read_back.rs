@@ -114,8 +114,7 @@ impl Connector {
                 );
                 let raw = format!("{} {}", read.f, read.value);
                 return Some(new_finding(PROBE_LOST, name(*node), what, raw, "read the logs"));
-            } else if lost.is_empty() && idle >= self.config.timeout("init_timeout_ms")
-                || stop::is_requested()
+            } else if lost.is_empty() && idle >= self.config.init_timeout() || stop::is_requested()
             {
                 let (node, error) = search.error;
                 let what = format!(

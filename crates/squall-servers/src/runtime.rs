@@ -15,6 +15,7 @@ use squall_node::ActorId;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_workload::{ProbeRequests, Workload};
+use squall_world::knobs::ClusterKnob;
 use squall_world::variations::Reseed;
 use squall_world::{EventPlan, Finding, Line, Output, Phase, Plan, real};
 use tokio::sync::Notify;
@@ -33,7 +34,7 @@ use crate::sessions::{Connector, Sessions};
 use crate::simulated::{LOGS_DIR, SQUALL_DIR, simulation_failure};
 use crate::startup::StartupOutcome;
 use crate::waits::show_simulated_time;
-use crate::{ClusterFile, ClusterKnob, REVISION_KNOB, new_finding, startup, status};
+use crate::{ClusterFile, new_finding, startup, status};
 
 /// The pause between two searches for traffic that bypasses the proxies.
 const BYPASS_CHECK_INTERVAL: Duration = Duration::from_secs(5);
@@ -59,12 +60,7 @@ pub(crate) struct RuntimeConfig {
 
 impl RuntimeConfig {
     pub(crate) fn boot_seed(&self) -> u64 {
-        self.plan.boot().map_or(self.plan.seed, |boot| boot.seed)
-    }
-
-    /// Returns whether the plan's [`REVISION_KNOB`] is at least `revision`.
-    pub(crate) fn has_revision(&self, revision: u64) -> bool {
-        self.plan.number_knob(REVISION_KNOB) >= Some(revision)
+        self.plan.knobs.servers.boot.map_or(self.plan.seed, |boot| boot.seed)
     }
 
     pub(crate) fn command_log(&self) -> PathBuf {
@@ -96,11 +92,21 @@ impl RuntimeConfig {
         if self.simulation.is_some() { Path::new(LOGS_DIR) } else { &self.logs }.join(name)
     }
 
-    /// Returns a timeout from the plan, less a margin, so that the runtime's expires before the
-    /// World's and can give the reason.
-    pub(crate) fn timeout(&self, knob: &str) -> Duration {
-        Duration::from_millis(self.plan.number_knob(knob).unwrap_or(1_000)) / 20 * 19
+    /// Returns the time that a node gets to start.
+    pub(crate) fn init_timeout(&self) -> Duration {
+        with_margin(self.plan.knobs.clients.init_timeout_ms)
     }
+
+    /// Returns the time that a node gets to respond.
+    pub(crate) fn rpc_timeout(&self) -> Duration {
+        with_margin(self.plan.knobs.clients.rpc_timeout_ms)
+    }
+}
+
+/// Shortens a plan's timeout, so that the runtime's expires before the World's and can give the
+/// reason.
+fn with_margin(timeout_ms: Option<u64>) -> Duration {
+    Duration::from_millis(timeout_ms.unwrap_or(1_000)) / 20 * 19
 }
 
 /// A message from the World.
@@ -297,7 +303,7 @@ impl Cluster {
         let Connector { config, mailboxes, .. } = self.connector.clone();
         let mut observations = Observations::default();
         self.nemesis.logs.end_error_watch();
-        if !config.knob.keep_ports && !config.plan.has_flag(real::ONE_AT_A_TIME_KNOB) {
+        if !config.knob.keep_ports && !config.plan.knobs.clients.one_at_a_time {
             // The final checks may wait for more than an hour of virtual time.
             let is_watched = self.connector.livelock.get().is_none();
             tokio::select! {
@@ -351,8 +357,8 @@ impl Cluster {
                 if let Some(simulation) = self.connector.machines.simulation() {
                     simulation.begin_load();
                     crate::faults::holds::apply_holds(simulation, &self.connector.config.plan);
-                    let reseeds = self.connector.config.plan.reseeds();
-                    spawn_local(apply_reseeds(Rc::clone(simulation), reseeds));
+                    let reseeds = &self.connector.config.plan.knobs.servers.reseeds;
+                    spawn_local(apply_reseeds(Rc::clone(simulation), reseeds.clone()));
                 }
                 if let Some(drivers) = &self.drivers {
                     drivers.begin_load();

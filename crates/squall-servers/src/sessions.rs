@@ -97,9 +97,7 @@ impl Sessions {
                 }
 
                 // A server that never comes back is reported after the final requests.
-                timeout(connector.config.timeout("init_timeout_ms"), connector.wait_for_port(node))
-                    .await
-                    .ok();
+                timeout(connector.config.init_timeout(), connector.wait_for_port(node)).await.ok();
                 connector.respond((node, &client), &request, Ok(Value::Null));
             });
         } else if connector.machines.nodes()[node].machine.port.is_none() {
@@ -152,14 +150,7 @@ impl Connector {
         let ClientChoice::BuiltIn(protocol) = &self.config.file.client else {
             return self.adapters[&node].new_session(client);
         };
-        let mut session = protocol.new_session(self.target(node, client));
-        if self.config.has_revision(2) {
-            session.shorten_errors();
-        }
-        if self.config.has_revision(3) {
-            session.summarize_pages();
-        }
-        session
+        protocol.new_session(self.target(node, client))
     }
 
     pub(crate) fn target(&self, node: usize, client: &str) -> Target {
@@ -168,7 +159,7 @@ impl Connector {
             node,
             workload: self.config.workload.name,
             client: client.to_owned(),
-            pipelines: self.config.plan.knobs.contains_key("pipeline"),
+            pipelines: self.config.plan.knobs.clients.pipeline.is_some(),
             is_final: self.is_final,
             tokens: Rc::clone(&self.tokens),
         }
@@ -177,7 +168,7 @@ impl Connector {
     /// Tells an adapter which requests are retries of each other. It gets new message ids for them.
     pub(crate) fn add_request_id(&self, client: &str, request: &mut Value) {
         let RuntimeConfig { file, plan, .. } = &*self.config;
-        let may_retry = plan.knobs.contains_key("retries") || !file.operations.is_empty();
+        let may_retry = plan.knobs.clients.retries > 0 || !file.operations.is_empty();
         if may_retry && file.supports_retries() && request.get(REQUEST_ID).is_none() {
             request[REQUEST_ID] = request_id(client, request);
         }
@@ -229,9 +220,7 @@ impl Connector {
         let path = self.config.search_path();
         let mut env =
             vec![("PATH".to_owned(), path), ("PYTHONUNBUFFERED".to_owned(), "1".to_owned())];
-        if self.config.plan.knobs.contains_key(squall_world::real::SDK_KNOB) {
-            env.extend(self.machines.sdk_variables(machine));
-        }
+        env.extend(self.machines.sdk_variables(machine));
         LaunchSpec { command, env, cwd: self.config.file.directory(), log: log.to_owned() }
     }
 
@@ -266,7 +255,7 @@ impl Connector {
                 }
             }
         };
-        timeout(self.config.timeout("init_timeout_ms") / 2, all_open).await.ok();
+        timeout(self.config.init_timeout() / 2, all_open).await.ok();
     }
 
     /// Sends one client's requests in order.
@@ -278,7 +267,7 @@ impl Connector {
     ) {
         let mut session = self.new_session(node, &client);
         while let Some((request, submission)) = requests.recv().await {
-            let deadline = submission.at + self.config.timeout("rpc_timeout_ms");
+            let deadline = submission.at + self.config.rpc_timeout();
             let _turn = self.errors.take_turn().await;
             let result = if Instant::now() >= deadline {
                 Err(refusal(

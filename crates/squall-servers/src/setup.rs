@@ -9,12 +9,11 @@ use std::io::Write;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use serde_json::json;
 use squall_config::Error;
 use squall_machines::Status;
 use squall_node::code;
-use squall_workload::operations::{OPERATIONS, OperationSpec};
 use squall_workload::{Request, Turn};
+use squall_world::operations::OperationSpec;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::file::{ClientChoice, Script};
@@ -66,7 +65,7 @@ impl Connector {
     }
 
     fn setup_wait_max(&self) -> Duration {
-        self.config.timeout("init_timeout_ms") / 2
+        self.config.init_timeout() / 2
     }
 
     /// Waits until each service passes its health check, or else opens one of its ports.
@@ -145,7 +144,7 @@ impl Connector {
 
         let mut plan = self.config.plan.clone();
         plan.seed = self.config.boot_seed();
-        plan.knobs.insert(OPERATIONS.to_owned(), json!([operation]));
+        plan.knobs.workload.operations = vec![operation];
         let turn = Turn { slot: 0, worker: 0, process: 0, is_down: false };
         (self.config.workload.machine)(&plan).last(turn)
     }
@@ -155,7 +154,7 @@ impl Connector {
         let log = self.setup_log();
         let guest = self.machines.client_machine();
         let launch = self.prepare_launch(script, (guest, guest), &log)?;
-        let limit = self.config.timeout("init_timeout_ms");
+        let limit = self.config.init_timeout();
         let failed = |text| Err(Error { line: script.line, text });
         let length = || log.metadata().map_or(0, |it| it.len());
 

@@ -10,7 +10,7 @@ use std::sync::mpsc::{Receiver, Sender, channel};
 use squall_machines::{Activity, ChangedFiles, Environment, Simulation};
 use squall_terminal::exit::{Cause, Failure};
 use squall_workload::Workload;
-use squall_world::monitor::{self, INVARIANTS_KNOB};
+use squall_world::monitor::{self};
 use squall_world::variations::Signal;
 use squall_world::{End, Plan, Report, World};
 
@@ -195,7 +195,7 @@ fn prepare(
         environment.mounts.insert(0, (squall, target));
     }
     environment.records_activity = environment.reports_calls
-        || plan.knobs.contains_key(INVARIANTS_KNOB)
+        || plan.knobs.checks.invariants.is_some()
         || !plan.holds().is_empty();
     let simulation = Some((scratch_dir, environment));
     squall_clients::with_fixed_keys(|| Servers::prepare(plan, workload, logs, simulation))

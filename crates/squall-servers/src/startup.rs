@@ -29,7 +29,6 @@ use squall_terminal::out::escape_for_display;
 use squall_terminal::stop;
 use squall_workload::{Machine, ProbeRequests, Turn};
 use squall_world::Finding;
-use squall_world::real::JUDGES_STARTUP_KNOB;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -50,7 +49,7 @@ use crate::runtime::{Cluster, RuntimeConfig, finding_output, is_expected_exit};
 use crate::sessions::{Connector, PORT_POLL_INTERVAL, Sessions};
 use crate::simulated::simulation_failure;
 use crate::waits::Wait;
-use crate::{MISSING_FEATURE, REVISION_KNOB, new_finding, record_capabilities};
+use crate::{MISSING_FEATURE, new_finding, record_capabilities};
 
 /// The start fails if this many runs of `docker compose up` do.
 const COMPOSE_ATTEMPTS_MAX: u32 = 5;
@@ -182,7 +181,7 @@ pub(crate) async fn start(
         Err(problem) => problem,
     };
 
-    let is_judged = setting.plan.knobs.get(JUDGES_STARTUP_KNOB) == Some(&true.into());
+    let is_judged = setting.plan.knobs.checks.judges_startup;
     match describe_livelock(&problem, &connector) {
         Some(finding) if is_judged && machines.simulation().is_some() => {
             connector.end_run(finding);
@@ -299,7 +298,7 @@ impl Startup<'_> {
         self.connector.limit_storms(true);
         let followers = self.await_ready_and_empty(&mut *workload, probes.as_ref()).await?;
         self.connector.limit_storms(false);
-        if let Some(ms) = config.plan.number_knob(squall_world::real::WARM_UP_KNOB) {
+        if let Some(ms) = config.plan.knobs.servers.warm_up_ms {
             let _wait = Wait::begin("the servers to warm up");
             let warm_up = sleep(std::time::Duration::from_millis(ms));
             self.wait_with_timeout(u64::MAX, warm_up, || unreachable!("there is no limit")).await?;
@@ -308,7 +307,7 @@ impl Startup<'_> {
         self.await_leader().await?;
         self.try_check().await?;
         // A check may compare the data with the history, which lacks the witnesses.
-        let may_have_faults = !plan.events.is_empty() || plan.boot().is_some();
+        let may_have_faults = !plan.events.is_empty() || plan.knobs.servers.boot.is_some();
         let needs_witnesses = may_have_faults && !config.file.has_check();
         let witnesses = match probes.as_ref().filter(|_| needs_witnesses) {
             Some(probes) => self.wait_for_requests(self.connector.write_witnesses(probes)).await?,
@@ -332,15 +331,11 @@ impl Startup<'_> {
 
     async fn run_setup(&mut self) -> Result<(), StartupError> {
         let connector = self.connector.clone();
-        let RuntimeConfig { file, plan, .. } = &*connector.config;
-        let log = connector.setup_log();
-        if file.setup.is_empty() || !plan.knobs.contains_key(REVISION_KNOB) {
-            for script in &file.setup {
-                self.run_script(script, connector.machines.client_machine(), "setup", &log).await?;
-            }
+        if connector.config.file.setup.is_empty() {
             return Ok(());
         }
 
+        let log = connector.setup_log();
         let late = || unreachable!("the steps have limits");
         let result = self.wait_with_timeout(u64::MAX, connector.run_setup(), late).await?;
         result.map_err(|error| StartupError { log: Some(log), ..error.into() })
@@ -400,7 +395,7 @@ impl Startup<'_> {
         step: impl Future<Output = T>,
         late: impl FnOnce() -> StartupError,
     ) -> Result<T, StartupError> {
-        let limit_ms = self.connector.config.plan.number_knob("init_timeout_ms").unwrap_or(0);
+        let limit_ms = self.connector.config.plan.knobs.clients.init_timeout_ms.unwrap_or(0);
         self.wait_with_timeout(limit_ms, step, late).await
     }
 
@@ -600,7 +595,7 @@ impl Startup<'_> {
             let on_message = Box::new(move |it: &_| assertions.record((node, &subject), it));
             let stream = stream.map_err(|error| failed(&error))?;
             let adapter = Adapter::with_assertions(name, stream, Box::new(on_failure), on_message);
-            let timeout_ms = u64::try_from(config.timeout("rpc_timeout_ms").as_millis()).ok();
+            let timeout_ms = u64::try_from(config.rpc_timeout().as_millis()).ok();
             let init = json!({
                 "type": "init", "node_id": name, "node_ids": config.plan.nodes,
                 "address": addresses[name], "addresses": addresses, "timeout_ms": timeout_ms,
@@ -700,7 +695,7 @@ impl Startup<'_> {
     async fn await_leader(&mut self) -> Result<(), StartupError> {
         let connector = self.connector.clone();
         let RuntimeConfig { plan, file, leader, .. } = &*connector.config;
-        let is_needed = plan.boot().is_some_and(|boot| boot.awaits_leader)
+        let is_needed = plan.knobs.servers.boot.is_some_and(|boot| boot.awaits_leader)
             || plan.events.iter().any(|event| plan.targets_leader(event));
         let claimants = std::cell::Cell::new(0);
         // Such a command cannot tell the leader from the followers.

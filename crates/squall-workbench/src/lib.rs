@@ -37,14 +37,10 @@ mod trial;
 
 pub use plan::asserts::{Assertion, metric_value, metric_values};
 pub use plan::generate::{
-    Clock, LeaderMessage, OUTAGE_KINDS, TrafficSummary, plan, plan_with, plan_with_traffic,
-    setup_request,
+    Clock, LeaderMessage, OUTAGE_KINDS, TrafficSummary, plan, plan_with, setup_request,
 };
-pub use plan::knobs::has_program;
-pub use plan::manual::{
-    LoadChange, ManualActions, ManualRequest, check_manual_request, manual_functions,
-};
-pub use plan::settings::{NodeChoice, Settings};
+pub use plan::manual::{ManualActions, check_manual_request, manual_functions};
+pub use plan::settings::{NodeChoice, Setting, Settings};
 pub use plan::validation::{LWW_REPLICAS_MAX, OPTION_LIMITS, check_plan};
 pub use plan::{RunError, nodes, server_faults, workloads};
 pub use run::builder::{LAW_BREAKERS, WorldBuilder};

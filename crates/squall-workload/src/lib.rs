@@ -21,7 +21,6 @@ mod workload;
 pub mod kv;
 pub mod manual;
 pub mod model;
-pub mod operations;
 pub mod replicated;
 pub mod rules;
 pub mod servers;

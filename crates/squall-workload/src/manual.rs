@@ -6,9 +6,6 @@ use serde_json::Value;
 
 use crate::Request;
 
-/// Names of the knobs that hold manual actions.
-pub const ASKS: &str = "asks";
-
 /// The first number that a workload adds to a grow-only set when manual requests are enabled.
 /// Smaller numbers are reserved for the user.
 pub const FIRST_WORKLOAD_VALUE: u64 = 1_000;

@@ -10,9 +10,6 @@ use crate::real::STALL_FAULT;
 use crate::variations::Variation;
 use crate::{EventPlan, Plan};
 
-/// The knob that lists the [`Hold`]s of [`Variation::SlowCalls`].
-pub const HOLDS_KNOB: &str = "holds";
-
 /// A delay of one message of a call, and so of all later data in that direction.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -63,14 +60,13 @@ impl Hold {
 }
 
 impl Plan {
-    /// Returns the knob [`HOLDS_KNOB`], if it is valid and the plan has its variation.
+    /// Returns the knob `holds`, if the plan has its variation.
     #[must_use]
     pub fn brief_holds(&self) -> Vec<Hold> {
-        match self.knobs.get(HOLDS_KNOB) {
-            Some(knob) if self.variations().contains(&Variation::SlowCalls) => {
-                Vec::deserialize(knob).unwrap_or_default()
-            }
-            _ => Vec::new(),
+        if self.variations().contains(&Variation::SlowCalls) {
+            self.knobs.servers.holds.clone()
+        } else {
+            Vec::new()
         }
     }
 

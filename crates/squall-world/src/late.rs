@@ -5,10 +5,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use crate::plan::{Plan, PlanError, TIME_MAX_US};
-
-/// The knob that lists a plan's late deliveries.
-pub const LATE_DELIVERIES_KNOB: &str = "late";
+use crate::plan::TIME_MAX_US;
 
 /// The late delivery of a message, or of a copy of it. The message is identified as in
 /// [`MessageSelector`](crate::MessageSelector).
@@ -39,23 +36,14 @@ impl LateDelivery {
         Self { from, to, name, k, at_us, copy }
     }
 
-    /// Reads the late deliveries of a plan.
-    ///
-    /// # Errors
-    /// Fails if the knob is malformed or names an unknown node.
-    pub fn from_plan(plan: &Plan) -> Result<Vec<Self>, PlanError> {
-        let Some(knob) = plan.knobs.get(LATE_DELIVERIES_KNOB) else { return Ok(Vec::new()) };
-        let invalid = |why: String| {
-            PlanError(format!("invalid knob {LATE_DELIVERIES_KNOB} in the plan: {why}"))
-        };
-        let all = Vec::<Self>::deserialize(knob).map_err(|error| invalid(error.to_string()))?;
-        for late in &all {
-            if let Some(name) = [&late.from, &late.to].iter().find(|it| !plan.nodes.contains(it)) {
-                return Err(invalid(format!("unknown node {name}")));
-            } else if late.at_us > TIME_MAX_US {
-                return Err(invalid("at_us is longer than a hundred years".to_owned()));
-            }
+    /// Checks that the delivery fits a plan with these nodes.
+    pub(crate) fn check(&self, nodes: &[String]) -> Result<(), String> {
+        if let Some(name) = [&self.from, &self.to].iter().find(|name| !nodes.contains(name)) {
+            Err(format!("unknown node {name}"))
+        } else if self.at_us > TIME_MAX_US {
+            Err("at_us is longer than a hundred years".to_owned())
+        } else {
+            Ok(())
         }
-        Ok(all)
     }
 }

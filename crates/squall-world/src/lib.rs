@@ -69,7 +69,9 @@ mod queue;
 
 pub mod exception;
 pub mod faults;
+pub mod knobs;
 pub mod monitor;
+pub mod operations;
 pub mod real;
 pub mod schedule;
 
@@ -92,14 +94,14 @@ pub use host::{
     DriverHost, Factory, Finding, Host, HostInput, InProcess, LifecycleChange, Line, Notice, Op,
     Output, Outputs, Phase, PrintedMessage, Progress, Stage, is_in_node,
 };
-pub use late::{LATE_DELIVERIES_KNOB, LateDelivery};
+pub use late::LateDelivery;
 pub use latency::{Latency, Shape};
 pub use plan::{
-    ClockKind, DiskPlan, EventPlan, Expectation, GENERATOR, HUNT_KNOB, NetworkPlan, OpsPlan,
-    PhasesPlan, Plan, PlanError, SERVICE_TIME_KNOB, check_node_name, node_id, parse_seed,
+    ClockKind, DiskPlan, EventPlan, Expectation, GENERATOR, NetworkPlan, OpsPlan, PhasesPlan, Plan,
+    PlanError, check_node_name, node_id, parse_seed,
 };
 pub use trigger::Trigger;
-pub use twins::{BYZANTINE, Twins};
+pub use twins::Twins;
 pub use world::{
     Bounds, CUT_MESSAGES, Chain, Counts, Describe, End, HistoryRecord, LifecycleTransition, Net,
     Observation, RecordKind, Report, World,

@@ -6,8 +6,6 @@ use serde_json::Value;
 
 use crate::{Finding, Plan};
 
-/// The knob that names a set of invariants.
-pub const INVARIANTS_KNOB: &str = "invariants";
 /// The code of the finding about a violated invariant. Its `raw` text is the invariant, and its
 /// `help` is the hint.
 pub const BROKEN_RULE: &str = "rule";
@@ -51,7 +49,7 @@ pub fn set_factory(factory: MonitorFactory) {
 /// # Errors
 /// If the invariants are unknown or invalid.
 pub fn create(plan: &Plan) -> Result<Option<Box<dyn Monitor>>, String> {
-    let Some(name) = plan.text_knob(INVARIANTS_KNOB) else { return Ok(None) };
+    let Some(name) = plan.knobs.checks.invariants.as_deref() else { return Ok(None) };
     let factory = FACTORY.get().ok_or("only the squall binary has the invariants of lessons")?;
     factory(name, plan).map(Some)
 }

@@ -3,8 +3,6 @@
 use crate::faults::{Family, FaultAction};
 use crate::{EventPlan, Phase, Plan};
 
-/// The knob that describes the real servers of a plan.
-pub const CLUSTER: &str = "cluster";
 /// The file among the logs of simulated servers that records what they did.
 pub const ACTIVITY_FILE: &str = "activity.jsonl";
 /// The mark that counts the packets between real servers.
@@ -37,45 +35,29 @@ pub const DRIVER_UNFINISHED: &str = "SQ28";
 pub const NEVER_FINISHES: &str = "SQ29";
 /// The finding code for a `check` that keeps crashing after a hunt's faults.
 pub const NEVER_RECOVERS: &str = "SQ30";
-/// The knob that enables those two findings. It holds the longest wait in virtual time, in seconds.
-pub const LIVENESS_KNOB: &str = "liveness_s";
 /// The finding code for nodes that exchange messages without end.
 pub const MESSAGE_STORM: &str = "SQ13";
-/// The knob that holds the number of messages which two simulated servers may exchange in a row.
-pub const STORM_LIMIT_KNOB: &str = "storm_limit";
 /// The finding code for simulated servers that run, but never become ready for the load.
 pub const NOT_READY: &str = "SQ31";
-/// The knob with which a start-up that never ends is a run with a finding, instead of an error.
-pub const JUDGES_STARTUP_KNOB: &str = "judges_startup";
-/// The setting and knob that make an application's errors in a run without faults a violation.
-pub const FAIL_ON_ERRORS_KNOB: &str = "fail_on_errors";
 /// The finding code for an unexpected 5xx status or an unhandled exception before the first fault.
 /// The finding's `raw` is the name of the error.
 pub const APPLICATION_ERROR: &str = "SQ32";
 /// The prefix of the mark, followed by an error's name, for the time of its first request, in ns.
 pub const ERROR_REQUEST_PREFIX: &str = "first request with the error ";
-/// The knob with which each request waits until the previous one has ended.
-pub const ONE_AT_A_TIME_KNOB: &str = "one_at_a_time";
-/// The prefix of the mark, followed by an error's name, for the result of a run with that knob.
+/// The prefix of the mark, followed by an error's name, for the result of a run with the knob
+/// `one_at_a_time`.
 pub const ONE_AT_A_TIME_PREFIX: &str = "one request at a time with the error ";
-/// The mark that counts the responses before the first fault. It needs [`FAIL_ON_ERRORS_KNOB`].
+/// The mark that counts the responses before the first fault. It needs `fail_on_errors`.
 pub const RESPONSES_BEFORE_FAULTS: &str = "responses before the first fault";
 /// The mark for a run without faults in which every write of the load got a 4xx status that the
 /// mapping lacks, and a final write failed too. It holds one of those statuses.
 pub const REJECTED_WRITES: &str = "status of the rejected writes";
-/// The knob that holds the digest of each simulated service's image.
-pub const IMAGES_KNOB: &str = "images";
 /// The mark that counts the exits that a restart policy has covered. It exists if there were any.
 pub const RESTARTS: &str = "restarts by a policy";
 /// The mark that counts the successful runs of drivers. It exists if the file has any.
 pub const DRIVER_RUNS: &str = "runs of drivers";
 /// The mark that counts the tests that drivers have skipped. It exists if there were any.
 pub const SKIPPED_TESTS: &str = "tests that drivers skipped";
-/// The knob that names the `first_` command of a template. Without it, the seed chooses one.
-pub const FIRST_COMMAND_KNOB: &str = "first_command";
-/// The knob that lists the SDK assertions whose failures are ignored. A plan without it predates
-/// the SDKs' variables, which would change its hash.
-pub const SDK_KNOB: &str = "ignored_assertions";
 /// The mark that counts the attempts of `check` after recovery. It exists if the file has a check.
 pub const CHECK_RUNS: &str = "runs of the check";
 /// The mark that counts the writes outside the history that were to be read back.
@@ -88,14 +70,8 @@ pub const FINAL_WRITES: &str = "final writes";
 pub const STALL_MS: &str = "longest stall in ms";
 /// The mark for how long simulated servers refused the first of the final writes.
 pub const WRITE_DELAY_MS: &str = "delay of writes in ms";
-/// The knob for how long servers get between their first response and the load.
-pub const WARM_UP_KNOB: &str = "warm_up_ms";
 /// The prefix of the mark, followed by an event's id, for a fault that turned out to test nothing.
 pub const IDLE_FAULT_PREFIX: &str = "idle fault ";
-/// The knob that lists the nodes that refused requests while another node served them.
-pub const FOLLOWERS_KNOB: &str = "followers";
-/// The knob that lists the ids of the events that are aimed at the current leader.
-pub const LEADER_FAULTS_KNOB: &str = "leader_faults";
 /// The fault that inverts a bit in a data file.
 pub const BIT_FLIP_FAULT: &str = "bit-flip";
 /// The fault that cuts a data file short.
@@ -189,28 +165,27 @@ impl Plan {
     /// Returns whether the nodes are real servers.
     #[must_use]
     pub fn has_servers(&self) -> bool {
-        self.knobs.contains_key(CLUSTER)
+        self.knobs.servers.cluster.is_some()
     }
 
     /// Returns whether clients send requests to this node. Some real servers have no client port.
     #[must_use]
     pub fn is_target(&self, node: &str) -> bool {
-        let targets = self.knobs.get(CLUSTER).and_then(|cluster| cluster["targets"].as_array());
-        targets.is_none_or(|targets| targets.iter().any(|target| target == node))
+        let cluster = self.knobs.servers.cluster.as_ref();
+        cluster.is_none_or(|cluster| cluster.targets.iter().any(|target| target == node))
     }
 
     /// Returns whether an event is aimed at whichever node is the leader when it begins.
     #[must_use]
     pub fn targets_leader(&self, event: &EventPlan) -> bool {
-        let ids = self.knobs.get(LEADER_FAULTS_KNOB).and_then(serde_json::Value::as_array);
-        ids.is_some_and(|ids| ids.contains(&event.id.into()))
+        self.knobs.servers.leader_faults.contains(&event.id)
     }
 
     /// Returns whether a real server may refuse requests at the end of a run: because only the
     /// leader serves clients, or because a fault corrupts or removes it.
     #[must_use]
     pub fn may_refuse_requests(&self, node: &str) -> bool {
-        self.knobs.contains_key(FOLLOWERS_KNOB) || self.may_lose_node(node)
+        !self.knobs.servers.followers.is_empty() || self.may_lose_node(node)
     }
 
     /// Returns whether a fault corrupts a node's files, or removes it from the cluster for good.
@@ -221,13 +196,6 @@ impl Plan {
                 || it.words.get("remove") == Some(&true.into())
         });
         damages.filter_map(|it| it.words.get("nodes")?.as_array()).flatten().any(|it| it == node)
-    }
-
-    /// Returns whether the clients pass on a request type (knob `functions`) or an optional field
-    /// (knob `fields`). They pass on all unless the knob lists some.
-    #[must_use]
-    pub fn is_forwarded(&self, knob: &str, name: &str) -> bool {
-        self.text_knob(knob).is_none_or(|list| list.split(',').any(|listed| listed == name))
     }
 }
 

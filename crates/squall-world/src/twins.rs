@@ -7,9 +7,6 @@ use squall_node::ActorId;
 
 use crate::Plan;
 
-/// The knob that holds the number of Byzantine nodes.
-pub const BYZANTINE: &str = "byzantine";
-
 /// Pairs the twins of a plan. With N Byzantine nodes, the plan's last N nodes are the second copies
 /// of its first N nodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,7 +20,7 @@ impl Twins {
     #[must_use]
     pub fn from_plan(plan: &Plan) -> Self {
         let nodes = u32::try_from(plan.nodes.len()).unwrap_or(u32::MAX);
-        let requested = plan.number_knob(BYZANTINE).unwrap_or(0);
+        let requested = plan.knobs.nodes.byzantine;
         let pairs = u32::try_from(requested).unwrap_or(u32::MAX).min(nodes / 2);
         Self { pairs, identities: nodes - pairs }
     }

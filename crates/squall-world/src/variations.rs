@@ -5,11 +5,6 @@ use serde::{Deserialize, Serialize};
 
 use crate::Plan;
 
-/// The knob that holds a plan's [`Boot`].
-pub const BOOT_KNOB: &str = "boot";
-/// The knob that lists a plan's [`Reseed`]s in chronological order.
-pub const RESEEDS_KNOB: &str = "reseeds";
-
 /// An optional behavior of simulated machines.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -185,22 +180,10 @@ pub enum SignalKind {
 }
 
 impl Plan {
-    /// Returns the knob [`BOOT_KNOB`], if it is valid.
-    #[must_use]
-    pub fn boot(&self) -> Option<Boot> {
-        Boot::deserialize(self.knobs.get(BOOT_KNOB)?).ok()
-    }
-
-    /// Returns the knob [`RESEEDS_KNOB`], if it is valid.
-    #[must_use]
-    pub fn reseeds(&self) -> Vec<Reseed> {
-        self.knobs.get(RESEEDS_KNOB).and_then(|it| Vec::deserialize(it).ok()).unwrap_or_default()
-    }
-
     /// Returns the variations that apply at any time.
     #[must_use]
     pub fn variations(&self) -> Vec<Variation> {
-        let reseeds = self.reseeds();
+        let reseeds = &self.knobs.servers.reseeds;
         let applies = |it: &Variation| reseeds.iter().any(|reseed| reseed.variations.contains(it));
         Variation::ALL.iter().copied().filter(applies).collect()
     }

@@ -128,7 +128,7 @@ fn build_plan(latency_us: u64) -> Arc<Plan> {
         seed: 1,
         clock: ClockKind::Virtual,
         nodes: (0..NODES).map(|n| format!("n{n}")).collect(),
-        knobs: std::collections::BTreeMap::new(),
+        knobs: squall_world::knobs::Knobs::default(),
         network: NetworkPlan { latency_us, dist: Shape::Uniform },
         disk: DiskPlan { sync_us: [200, 1_000], read_us: [0, 0] },
         phases: PhasesPlan { main_ms: 0, recovery_ms: 0 },

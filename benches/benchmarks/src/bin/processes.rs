@@ -9,7 +9,6 @@
 #![allow(clippy::print_stdout, reason = "the benchmark prints its results")]
 #![allow(clippy::disallowed_methods, reason = "a benchmark needs a clock")]
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::{self, Read, Write};
 use std::sync::Arc;
@@ -135,7 +134,7 @@ fn build_plan(names: &[String], latency_us: u64) -> Plan {
         seed: 1,
         clock: ClockKind::Wall,
         nodes: names.to_vec(),
-        knobs: BTreeMap::new(),
+        knobs: squall_world::knobs::Knobs::default(),
         network: NetworkPlan { latency_us, dist: Shape::Uniform },
         disk: DiskPlan { sync_us: [0, 0], read_us: [0, 0] },
         phases: PhasesPlan { main_ms: 1_000, recovery_ms: 0 },

@@ -123,7 +123,7 @@ fn main() {
         seed: 1,
         clock: ClockKind::Virtual,
         nodes: vec!["n0".to_owned(), "n1".to_owned()],
-        knobs: BTreeMap::new(),
+        knobs: squall_world::knobs::Knobs::default(),
         network: NetworkPlan { latency_us: 500, dist: Shape::Constant },
         disk: DiskPlan { sync_us: [4_000, 4_000], read_us: [0, 0] },
         phases: PhasesPlan { main_ms: 0, recovery_ms: 0 },

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use hyper::header::HeaderValue;
 use serde_json::Value;
 use squall_config::{Entry, Error, template};
-use squall_workload::operations::{ArgumentSpec, OperationSpec};
+use squall_world::operations::{ArgumentSpec, OperationSpec};
 
 use super::HttpClient;
 use super::browser::{Browsers, Settings, Tab};

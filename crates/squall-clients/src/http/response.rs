@@ -4,7 +4,7 @@ use serde_json::Value;
 use squall_config::{Entry, Error};
 use squall_node::code;
 use squall_terminal::suggestions::unknown_name_message;
-use squall_workload::operations::{MESSAGE_FIELDS, check_name};
+use squall_world::operations::{MESSAGE_FIELDS, check_name};
 
 use super::mapping::RequestType;
 use super::reply::{Reply, Source};

@@ -22,22 +22,13 @@ pub(super) struct MappedSession {
     http: HttpClient,
     /// The number that stands for the latest lease token, if that is not an integer, and the token.
     token: Option<(u64, Value)>,
-    has_short_errors: bool,
-    summarizes_pages: bool,
     /// Whether the mapping gives the latest response a meaning.
     is_mapped: bool,
 }
 
 impl MappedSession {
     pub(super) const fn new(routes: Arc<Routes>, target: Target) -> Self {
-        Self {
-            routes,
-            http: HttpClient::new(target),
-            token: None,
-            has_short_errors: false,
-            summarizes_pages: false,
-            is_mapped: false,
-        }
+        Self { routes, http: HttpClient::new(target), token: None, is_mapped: false }
     }
 
     async fn execute(&mut self, request: &Value) -> Result<Value, Refusal> {
@@ -88,31 +79,18 @@ impl MappedSession {
 
     fn describe(&self, reply: &Reply) -> String {
         let status = reply.status.to_string();
-        let summary = self.summarizes_pages.then(|| summarize_page(reply)).flatten();
-        let body = summary.unwrap_or_else(|| to_plain_text(&reply.body));
+        let body = summarize_page(reply).unwrap_or_else(|| to_plain_text(&reply.body));
 
         // The error pages of aiohttp and Go begin with the status.
         let is_repeated =
             body.strip_prefix(&status).is_some_and(|rest| rest.starts_with([' ', ':']));
-        if self.has_short_errors && is_repeated {
-            format!("HTTP {body}")
-        } else {
-            format!("HTTP {status} {body}")
-        }
+        if is_repeated { format!("HTTP {body}") } else { format!("HTTP {status} {body}") }
     }
 }
 
 impl Session for MappedSession {
     fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, SendOutcome> {
         Box::pin(async { self.execute(request).await.map(SendOutcome::Done) })
-    }
-
-    fn shorten_errors(&mut self) {
-        self.has_short_errors = true;
-    }
-
-    fn summarize_pages(&mut self) {
-        self.summarizes_pages = true;
     }
 
     fn take_status(&mut self) -> Option<HttpStatus> {

@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use squall_workbench::manifest;
 use squall_workbench::{RunPurpose, RunVerdict, Store, metric_values};
-use squall_world::{ClockKind, Plan, SERVICE_TIME_KNOB};
+use squall_world::{ClockKind, Plan};
 
 use crate::cli::modes::Verb;
 use crate::cli::{BenchArgs, VariedFlag, test_args_with_values};
@@ -191,7 +191,7 @@ impl Bench {
     /// Returns a note on how to interpret the measurements.
     fn measurement_note(&self) -> &'static str {
         let is_virtual = self.rows.iter().any(|row| row.plan.clock == ClockKind::Virtual);
-        if self.rows.iter().any(|row| row.plan.knobs.contains_key(SERVICE_TIME_KNOB)) && is_virtual
+        if self.rows.iter().any(|row| row.plan.knobs.nodes.service_time_us.is_some()) && is_virtual
         {
             "virtual time: latencies include messages, disks and the service time"
         } else if is_virtual {

@@ -12,17 +12,12 @@ use squall_history::trace::Line;
 use squall_terminal::out::label_interactive_clients;
 use squall_terminal::secrets::Masker;
 use squall_terminal::threads;
-use squall_workbench::manifest;
-use squall_workbench::{
-    CheckedRun, ListenerFactory, RunVerdict, has_program, proof_of, run_recorded, shim,
-};
+use squall_workbench::{CheckedRun, ListenerFactory, RunVerdict, manifest, proof_of, run_recorded};
 use squall_world::{ClockKind, Plan};
 
 use super::{listen, servers, with_starter};
 use crate::platform::simulate_servers;
 
-/// Only a plan whose servers run on the shims has this knob.
-const ENGINE_KNOB: &str = "engine";
 const RECORDING_FILE: &str = "recording.json";
 /// The code of the finding that a node does not respond.
 pub(crate) const NODE_HANGS: &str = "SQ07";
@@ -32,24 +27,24 @@ pub(crate) fn is_debuggable(plan: &Plan, verdict: &str) -> bool {
     let has_failed =
         [RunVerdict::Broken, RunVerdict::NodeError].iter().any(|it| it.as_str() == verdict);
     if !plan.has_servers() {
-        return has_failed && has_program(plan);
+        return has_failed && plan.has_program();
     }
 
     // A server that answers every request with an error has no verdict.
     let is_undecided = verdict == RunVerdict::Unknown.as_str();
-    (has_failed || is_undecided) && has_program(plan) && is_on_shims(plan)
+    (has_failed || is_undecided) && plan.has_program() && is_on_shims(plan)
 }
 
 /// Returns whether a plan's servers can have recorders.
 pub(crate) fn is_on_shims(plan: &Plan) -> bool {
-    plan.clock == ClockKind::Virtual && plan.knobs.contains_key(ENGINE_KNOB)
+    plan.clock == ClockKind::Virtual && plan.knobs.servers.engine.is_some()
 }
 
 /// Refuses a plan whose nodes cannot have recorders.
 pub(crate) fn check_plan(plan: &Plan) -> Result<(), RecordingError> {
     if plan.clock != ClockKind::Virtual {
         Err(RecordingError::RealTime)
-    } else if plan.knobs.get(shim::LAYER_KNOB).is_some_and(|knob| knob == true) {
+    } else if plan.knobs.nodes.layer {
         Err(RecordingError::Layer)
     } else {
         Ok(())

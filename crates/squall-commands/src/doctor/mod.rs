@@ -8,7 +8,8 @@ use std::net::{Ipv4Addr, TcpListener};
 use std::path::{Path, PathBuf};
 
 use serde_json::json;
-use squall_servers::{Backend, Unavailable};
+use squall_servers::{Unavailable, check_backend, check_power_loss};
+use squall_world::knobs::Backend;
 
 use crate::cli::{DoctorArgs, SERVE_PORT};
 use squall_terminal::exit::{ENVIRONMENT, Failure};
@@ -191,8 +192,8 @@ fn check_procfs() -> CheckResult {
 
 /// Checks the back ends of `squall test --cluster`.
 fn check_backends() -> Vec<CheckResult> {
-    let namespaces = Backend::Namespaces.check();
-    let power = namespaces.clone().and_then(|()| Backend::Namespaces.check_supports_power_loss());
+    let namespaces = check_backend(Backend::Namespaces);
+    let power = namespaces.clone().and_then(|()| check_power_loss(Backend::Namespaces));
     let remedy = "use the development container (squall help simulation on-a-mac); nodes and \
                   servers in Python, Node.js or Go do not need it";
     let layer = squall_servers::Simulation::check().map_err(|why| Unavailable { why, remedy });
@@ -210,10 +211,14 @@ fn check_backends() -> Vec<CheckResult> {
         ("power", power, power_text),
         (
             Backend::Compose.name(),
-            Backend::Compose.check(),
+            check_backend(Backend::Compose),
             "--cluster can run Compose files in real time",
         ),
-        (Backend::Proxies.name(), Backend::Proxies.check(), "--cluster can use loopback proxies"),
+        (
+            Backend::Proxies.name(),
+            check_backend(Backend::Proxies),
+            "--cluster can use loopback proxies",
+        ),
     ];
     let result = |(name, check, text): (_, Result<(), Unavailable>, &str)| match check {
         Ok(()) => CheckResult::ok(name, text),

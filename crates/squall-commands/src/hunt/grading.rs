@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
-use squall_workbench::hunt::Limits;
+use squall_workbench::hunt::{Depth, Limits};
 use squall_workbench::{CheckedRun, RunVerdict, check_run};
 
 use super::finding::SavedFinding;
@@ -65,7 +65,7 @@ pub enum Search {
 pub fn search_for_violation(words: &[String]) -> Result<Search, Failure> {
     let args = HuntArgs::from_words(words)?;
     let mut request = HuntRequest::from_args(&args)?;
-    request.fixed.short_runs = true;
+    request.depth = Depth::ShortRuns;
     request.test.judge_startup();
     (request.shrink_time, request.shows_progress) = (Some(SHRINK_TIME), false);
     stop::install_handler();
@@ -99,7 +99,7 @@ pub fn search_for_violation(words: &[String]) -> Result<Search, Failure> {
 pub fn find_unsaved_violation(words: &[String]) -> Result<Option<CheckedRun>, Failure> {
     let args = HuntArgs::from_words(words)?;
     let mut request = HuntRequest::from_args(&args)?;
-    request.fixed.short_runs = true;
+    request.depth = Depth::ShortRuns;
     stop::install_handler();
     let hunt = request.build_hunt(&args.test.clock)?;
     if !hunt.uses_virtual_time() {

@@ -3,24 +3,47 @@
 use std::ops::Range;
 use std::time::{Duration, Instant};
 
-use serde_json::{Value, json};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
-use squall_workbench::RunPurpose;
-use squall_workbench::hunt::{FixedSettings, Hunt, MAELSTROM_CHECKS_KNOB};
+use squall_workbench::hunt::{Depth, Hunt};
 use squall_workbench::server_hunt::ServerHunt;
-use squall_world::real::SDK_KNOB;
+use squall_workbench::{RunPurpose, Setting};
 
 use crate::cli::TestArgs;
 use crate::cli::hunt::HuntArgs;
 use crate::search_limits::{Extent, RUNS_MAX};
 use crate::test::{Shard, TestRequest};
 
+/// The order of the knobs in the subject of a finding. Saved findings have that text, and match only
+/// if it stays the same. Any other knob comes first.
+const SUBJECT_ORDER: &[&str] = &[
+    "consistency_models",
+    "pipeline",
+    "key_count",
+    "servers",
+    "slow_servers",
+    "matching_replies",
+    "stall",
+    "max_txn_length",
+    "max_writes_per_key",
+    "power",
+    "service_time_us",
+    "invariants",
+    "random_clients",
+    "outage",
+    "byzantine",
+    "operations",
+    "storm_limit",
+    "fail_on_errors",
+    "ignored_assertions",
+    "maelstrom_checks",
+];
+
 /// A parsed and validated hunt command.
 pub(crate) struct HuntRequest {
     /// The settings that a hunt shares with `squall test`.
     pub(crate) test: TestRequest,
-    pub(super) fixed: FixedSettings,
+    pub(super) depth: Depth,
     /// The flags that a caveat could suggest, but whose values the user has chosen.
     pub(crate) chosen_flags: Vec<String>,
     pub(crate) seed: u64,
@@ -57,9 +80,8 @@ impl HuntRequest {
         let default_nil_read = if args.maelstrom_checks { "any" } else { "initial" };
         let nil_read = args.test.nil_read.clone().or_else(|| Some(default_nil_read.to_owned()));
         let mut test = TestRequest::from_args(&TestArgs { seeds, nil_read, ..args.test_args() })?;
-        test.settings
-            .options
-            .extend(args.maelstrom_checks.then(|| (MAELSTROM_CHECKS_KNOB, true.into())));
+        test.settings.knobs.checks.maelstrom_checks = args.maelstrom_checks;
+        test.settings.fixed = fixed_settings(args, &test).into_iter().collect();
         let all_runs = test.seeds.clone().unwrap_or(0..RUNS_MAX);
         if all_runs.end > RUNS_MAX {
             return Err(Failure::usage(format!(
@@ -67,7 +89,7 @@ impl HuntRequest {
             )));
         }
         Ok(Self {
-            fixed: fixed_settings(args, &test),
+            depth: Depth::Full,
             chosen_flags: chosen_flags(args),
             shows_progress: true,
             keeps_going: args.keep_going,
@@ -86,7 +108,7 @@ impl HuntRequest {
     /// Prepares the hunt, given the value of `--clock`.
     pub(crate) fn build_hunt(&mut self, clock: &str) -> Result<Hunt, Failure> {
         let timing = self.test.select_clock(clock, RunPurpose::Hunt)?;
-        let hunt = Hunt::with_clock_choice(&self.test.settings, self.fixed, timing, self.seed)?;
+        let hunt = Hunt::with_clock_choice(&self.test.settings, self.depth, timing, self.seed)?;
         // The budget is for the search, not for compiling.
         self.started_at = Instant::now();
         Ok(hunt)
@@ -99,7 +121,9 @@ impl HuntRequest {
         hunt.keeps_going = self.keeps_going;
         // Episodes are measured in requests, so they would take too long below one per second.
         let is_idle = self.test.settings.rate_millionths < 1_000_000;
-        hunt.has_fixed_length = self.fixed.time_limit || self.fixed.fault_interval || is_idle;
+        let is_fixed = |setting| self.test.settings.is_fixed(setting);
+        hunt.has_fixed_length =
+            is_fixed(Setting::TimeLimit) || is_fixed(Setting::FaultInterval) || is_idle;
         hunt
     }
 
@@ -122,8 +146,8 @@ impl HuntRequest {
     }
 
     /// Returns whether the user has chosen the kinds of fault.
-    pub(crate) const fn has_explicit_faults(&self) -> bool {
-        self.fixed.faults
+    pub(crate) fn has_explicit_faults(&self) -> bool {
+        self.test.settings.is_fixed(Setting::Faults)
     }
 
     /// Warns about requested faults that the hunt will not inject.
@@ -148,9 +172,9 @@ impl HuntRequest {
             other => format!("{other:?}"),
         };
         let (retries, recovery_ms) = (settings.retries, settings.recovery_ms);
-        // Findings that predate this knob must still match.
-        let is_set = |(name, value): &&(&str, Value)| *name != SDK_KNOB || *value != json!([]);
-        let options = Vec::from_iter(settings.options.iter().filter(is_set));
+        let knobs = settings.knobs.to_object().unwrap_or_default();
+        let mut options = Vec::from_iter(&knobs);
+        options.sort_by_key(|(name, _)| SUBJECT_ORDER.iter().position(|known| known == name));
         let checks = (options, settings.nil_read_is_initial, &settings.law_breaker);
         let clients = (retries, recovery_ms, settings.rpc_timeout_ms, settings.topology.name);
         format!(
@@ -161,18 +185,27 @@ impl HuntRequest {
 }
 
 /// Returns the settings that the command line fixes for all runs.
-fn fixed_settings(args: &HuntArgs, test: &TestRequest) -> FixedSettings {
-    let (mut fixed, given) = (FixedSettings::default(), |id: &str| args.given.contains(id));
-    // Twins and programs for single nodes refer to the nodes by name.
-    fixed.nodes = ["node_count", "node", "nodes", "nodes_file", "byzantine"].into_iter().any(given)
-        || !test.settings.mixed.is_empty()
-        || given("matching_replies");
-    (fixed.rate, fixed.time_limit) = (given("rate"), given("time_limit"));
-    (fixed.latency, fixed.recovery) =
-        (given("latency") || given("latency_dist"), given("recovery"));
-    (fixed.faults, fixed.fault_interval) = (given("nemesis"), given("nemesis_interval"));
-    fixed.concurrency = given("concurrency");
-    fixed.nodes |= fixed.concurrency;
+fn fixed_settings(args: &HuntArgs, test: &TestRequest) -> Vec<Setting> {
+    /// Each setting, with the IDs of the arguments that fix it. Twins and matching replies depend
+    /// on the number of nodes.
+    const ARGUMENTS: &[(Setting, &[&str])] = &[
+        (Setting::Nodes, &["node_count", "node", "nodes", "nodes_file"]),
+        (Setting::Nodes, &["byzantine", "matching_replies"]),
+        (Setting::Concurrency, &["concurrency"]),
+        (Setting::Rate, &["rate"]),
+        (Setting::TimeLimit, &["time_limit"]),
+        (Setting::Recovery, &["recovery"]),
+        (Setting::Latency, &["latency", "latency_dist"]),
+        (Setting::Faults, &["nemesis"]),
+        (Setting::FaultInterval, &["nemesis_interval"]),
+    ];
+    let given = ARGUMENTS.iter().filter(|(_, ids)| ids.iter().any(|id| args.given.contains(*id)));
+    let mut fixed = Vec::from_iter(given.map(|(setting, _)| *setting));
+
+    // Programs for single nodes refer to the nodes by name.
+    if !test.settings.mixed.is_empty() {
+        fixed.push(Setting::Nodes);
+    }
     fixed
 }
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
 use squall_workbench::hunt::Hunt;
-use squall_workbench::{Programs, RunVerdict, shim};
+use squall_workbench::{Programs, RunVerdict};
 use squall_world::Plan;
 
 use super::finding::{self, FindingOrigin};
@@ -20,7 +20,7 @@ const SHORT_RECOVERY_MS: u64 = 2_000;
 pub(super) fn prepare_plan(hunt: &Hunt) -> Plan {
     let mut plan = hunt.stress_plan();
     if Programs::from_plan(&plan).build_with_race_detector() {
-        plan.knobs.insert(shim::RACE_KNOB.to_owned(), true.into());
+        plan.knobs.nodes.race_detector = true;
     }
     plan
 }
@@ -65,7 +65,7 @@ pub(super) fn run(
 
 fn describe_stress_run(plan: &Plan) -> String {
     let is_go = Programs::from_plan(plan).has_go_source();
-    let detector = match (plan.knobs.contains_key(shim::RACE_KNOB), is_go) {
+    let detector = match (plan.knobs.nodes.race_detector, is_go) {
         (true, _) => ", with Go's race detector",
         (false, true) => ", without Go's race detector, which needs a C compiler",
         (false, false) => "",

@@ -21,7 +21,7 @@ use squall_terminal::out::{
 };
 use squall_terminal::secrets::{MissingSecrets, restore_in_json};
 use squall_terminal::suggestions::unknown_name_message;
-use squall_workbench::{RunVerdict, has_program};
+use squall_workbench::RunVerdict;
 use squall_world::Plan;
 
 use self::attach::Breakpoint;
@@ -195,7 +195,7 @@ fn check_node(plan: &Plan, node: &str) -> Result<(), Failure> {
         let message = unknown_name_message("node", node, &known);
         return Err(Failure::usage(format!("--node: {message}")));
     }
-    if has_program(plan) { Ok(()) } else { Err(not_a_program(node)) }
+    if plan.has_program() { Ok(()) } else { Err(not_a_program(node)) }
 }
 
 fn read_input(dir: &Path, node: &str) -> Result<Vec<String>, Failure> {

@@ -9,7 +9,7 @@ use std::process::Command;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stderr;
 use squall_workbench::shim::debugging::{self, DebugServer};
-use squall_workbench::shim::{SHIM_KNOB, is_go_source, is_python_or_node, may_load_shim};
+use squall_workbench::shim::{is_go_source, is_python_or_node, may_load_shim};
 use squall_world::{ClockKind, Plan, ProcessSpec};
 use tempfile::TempDir;
 
@@ -29,7 +29,7 @@ pub(super) struct Program {
 
 impl Program {
     pub(super) fn prepare(plan: &Plan, node: &str, args: &ReplayArgs) -> Result<Self, Failure> {
-        let source = PathBuf::from(plan.text_knob("bin").unwrap_or_default());
+        let source = plan.knobs.nodes.bin.clone().unwrap_or_default();
         let mut plan = plan.clone();
         if let Some(replacement) = &args.bin {
             replace_program(&mut plan, &source, &find_program(replacement)?);
@@ -114,11 +114,11 @@ pub(super) fn not_a_program(node: &str) -> Failure {
 /// Applies `--bin`. The recorded input fixes the protocol, so there is no trial run to choose one.
 /// It would start a wrapper's debugger with its output hidden.
 fn replace_program(plan: &mut Plan, original: &Path, replacement: &Path) {
-    plan.knobs.remove("bins");
-    plan.knobs.insert("bin".to_owned(), replacement.to_string_lossy().into());
+    plan.knobs.nodes.bins.clear();
+    plan.knobs.nodes.bin = Some(replacement.to_owned());
 
     // Go's shim is added by the build, and a debugger cannot run on the system-call layer.
-    let is_shimmed = plan.knobs.get(SHIM_KNOB).is_some_and(|it| *it == true);
+    let is_shimmed = plan.knobs.nodes.shim;
     let is_wrapper = is_script(replacement) && !is_python_or_node(replacement);
     if is_shimmed && is_wrapper && !is_script(original) {
         print_stderr(
@@ -126,7 +126,7 @@ fn replace_program(plan: &mut Plan, original: &Path, replacement: &Path) {
              to debug it in virtual time, use --step without the wrapper",
         );
         plan.clock = ClockKind::Wall;
-        plan.knobs.remove("power");
+        plan.knobs.nodes.power = false;
     }
 }
 

@@ -10,12 +10,13 @@ use std::sync::Arc;
 
 use nix::sys::resource::{UsageWho, getrusage};
 use squall_page::RunSource;
-use squall_servers::{Backend, ClusterKnob, Simulation};
+use squall_servers::Simulation;
 pub(crate) use squall_tcp::available_memory;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stderr;
 use squall_view::Comparison;
 use squall_workbench::{CheckedRun, DiagramErrors, SavedRunDir, format_client_history};
+use squall_world::knobs::Backend;
 use squall_world::{ClockKind, Guard, Plan, Report};
 
 pub(crate) use self::container::container_hint;
@@ -48,7 +49,7 @@ type FilesRead = Vec<(PathBuf, bool)>;
 
 /// Returns the text of a report's row on the engine of simulated servers, unless it is the layer.
 pub(crate) fn describe_engine(plan: &Plan) -> Option<String> {
-    simulation::Shims::of(plan).ok()?.as_ref().map(simulation::Shims::describe)
+    simulation::Shims::of(plan).as_ref().map(simulation::Shims::describe)
 }
 
 /// Returns the text of a report's row on the limits of this computer's simulation.
@@ -96,7 +97,7 @@ pub(crate) fn run_servers_unsaved(plan: Plan) -> Result<Report, Failure> {
 
 /// Describes the servers and their back end, for the first line of a report.
 pub(crate) fn describe_servers(plan: &Plan) -> Option<String> {
-    let knob = ClusterKnob::from_plan(plan)?;
+    let knob = plan.knobs.servers.cluster.clone()?;
     let file = knob.file.file_name().unwrap_or_default().to_string_lossy();
     let network = match knob.network {
         _ if plan.clock == ClockKind::Virtual => "in virtual time",
@@ -109,12 +110,12 @@ pub(crate) fn describe_servers(plan: &Plan) -> Option<String> {
 
 /// Returns whether other programs can reach the plan's servers.
 pub(crate) fn keeps_ports(plan: &Plan) -> bool {
-    ClusterKnob::from_plan(plan).is_some_and(|knob| knob.keep_ports)
+    plan.knobs.servers.cluster.as_ref().is_some_and(|knob| knob.keep_ports)
 }
 
 /// Returns whether the plan's servers can lose their unsynced writes in real time.
 pub(crate) fn has_volatile_disks(plan: &Plan) -> bool {
-    ClusterKnob::from_plan(plan).is_some_and(|knob| knob.power)
+    plan.knobs.servers.cluster.as_ref().is_some_and(|knob| knob.power)
 }
 
 pub(crate) fn start_live_run(

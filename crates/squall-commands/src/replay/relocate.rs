@@ -4,16 +4,12 @@
 
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_world::Plan;
-use squall_world::real::CLUSTER;
+use squall_world::knobs::NodeKnobs;
 
 use crate::cli::ReplayArgs;
-
-/// Knobs that may contain paths.
-const PATH_KNOBS: [&str; 4] = ["bin", "bins", "args", "node_cwd"];
 
 /// Replaces the paths in a plan that was read from `file`, and returns the new ones. `is_of_run`
 /// means that the file is in a run directory, where it was probably recorded.
@@ -23,28 +19,30 @@ pub(super) fn relocate_plan_paths(plan: &mut Plan, file: &Path, is_of_run: bool)
         return Vec::new();
     };
     let mut moved = Vec::new();
-    for value in path_values(plan) {
-        let old = value.as_str().map(Path::new).filter(|path| path.is_absolute());
-        let new = old.and_then(|old| find_relocated_path(old, &home, is_of_run));
-        if let Some(new) =
-            new.filter(|new| new.canonicalize().ok() != old.and_then(|old| old.canonicalize().ok()))
-        {
-            *value = new.to_string_lossy().into();
+    visit_paths(plan, &mut |old| {
+        if !old.is_absolute() {
+            return;
+        }
+        let new = find_relocated_path(old, &home, is_of_run);
+        if let Some(new) = new.filter(|new| new.canonicalize().ok() != old.canonicalize().ok()) {
+            old.clone_from(&new);
             moved.push(new);
         }
-    }
+    });
     moved
 }
 
-/// Returns the values in a plan that may be paths.
-pub(crate) fn path_values(plan: &mut Plan) -> impl Iterator<Item = &mut Value> {
-    plan.knobs.iter_mut().flat_map(|(name, value)| match value {
-        value if name == CLUSTER => Vec::from_iter(value.get_mut("file")),
-        _ if !PATH_KNOBS.contains(&name.as_str()) => Vec::new(),
-        Value::Array(list) => list.iter_mut().collect(),
-        Value::Object(map) => map.values_mut().collect(),
-        value => vec![value],
-    })
+/// Passes each value of a plan that may be a path to `visit`, which may replace it.
+pub(crate) fn visit_paths(plan: &mut Plan, visit: &mut dyn FnMut(&mut PathBuf)) {
+    let NodeKnobs { bin, bins, args, node_cwd, .. } = &mut plan.knobs.nodes;
+    for argument in args {
+        let mut path = PathBuf::from(&*argument);
+        visit(&mut path);
+        *argument = path.to_string_lossy().into_owned();
+    }
+
+    let cluster_file = plan.knobs.servers.cluster.as_mut().map(|cluster| &mut cluster.file);
+    bin.iter_mut().chain(bins.values_mut()).chain(cluster_file).chain(node_cwd).for_each(visit);
 }
 
 /// Points a plan of servers at the cluster file that the user means, if that has been renamed or
@@ -54,18 +52,18 @@ pub(super) fn select_cluster_file(
     args: &ReplayArgs,
     file: &Path,
 ) -> Result<(), Failure> {
-    let Some(knob) = plan.knobs.get_mut(CLUSTER).and_then(|knob| knob.get_mut("file")) else {
+    let Some(cluster) = &mut plan.knobs.servers.cluster else {
         let misused = Failure::usage("--cluster applies only to a plan of real servers");
         return args.cluster.as_ref().map_or(Ok(()), |_| Err(misused));
     };
-    let old = PathBuf::from(knob.as_str().unwrap_or_default());
+    let old = cluster.file.clone();
     let file = file.canonicalize()?;
     let cwd = std::env::current_dir()?;
     // A run may have been saved in the store of any checkout, but a plan is committed on purpose.
     let is_of_run = file.with_file_name("results.json").exists();
     let new = if let Some(chosen) = &args.cluster {
         std::path::absolute(chosen)?
-    } else if !old.exists() || !is_of_run && is_in_other_checkout(&old.to_string_lossy(), &file) {
+    } else if !old.exists() || !is_of_run && is_in_other_checkout(&old, &file) {
         let beside = old.file_name().map(|name| file.with_file_name(name)).filter(|it| it.exists());
         let near = || find_relocated_path(&old, &cwd, false).filter(|it| *it != old);
         beside.or_else(near).ok_or_else(|| {
@@ -74,14 +72,13 @@ pub(super) fn select_cluster_file(
                 escape_for_display(&old.to_string_lossy())
             ))
         })?
-    } else if repository_root(&file).is_none() && is_in_other_checkout(&old.to_string_lossy(), &cwd)
-    {
+    } else if repository_root(&file).is_none() && is_in_other_checkout(&old, &cwd) {
         find_relocated_path(&old, &cwd, false).unwrap_or(old)
     } else {
         return Ok(());
     };
     print_stderr(&format!("squall: using {}", escape_for_display(&new.to_string_lossy())));
-    *knob = new.to_string_lossy().into();
+    cluster.file = new;
     Ok(())
 }
 
@@ -123,9 +120,9 @@ pub(crate) fn find_copied_directory(old: &Path, home: &Path) -> Option<PathBuf> 
 }
 
 /// Returns whether a program and the plan in `file` are in different Git checkouts.
-pub(super) fn is_in_other_checkout(program: &str, file: &Path) -> bool {
+pub(super) fn is_in_other_checkout(program: &Path, file: &Path) -> bool {
     let root = |path: &Path| Some(repository_root(&path.canonicalize().ok()?)?.to_owned());
-    root(Path::new(program)).zip(root(file)).is_some_and(|(theirs, ours)| theirs != ours)
+    root(program).zip(root(file)).is_some_and(|(theirs, ours)| theirs != ours)
 }
 
 /// Returns the root of the Git checkout that contains `path`.

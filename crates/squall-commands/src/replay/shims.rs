@@ -6,7 +6,7 @@ use std::time::SystemTime;
 
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
-use squall_workbench::{Programs, shim};
+use squall_workbench::Programs;
 use squall_world::{ClockKind, Plan, ProbeResult};
 
 /// Maximum depth of the packages below a Go module in which changes are noticed.
@@ -20,15 +20,15 @@ pub(super) fn configure_shims(plan: &mut Plan, is_replaced: bool) -> Result<(), 
     }
     let needs_shims =
         matches!(programs.find_without_turn_protocol(false)?, Some((_, ProbeResult::NoTurns)));
-    if !needs_shims && !plan.knobs.contains_key(shim::SHIM_KNOB) {
+    if !needs_shims && !plan.knobs.nodes.shim {
         return Ok(());
     }
-    if plan.knobs.contains_key(shim::LAYER_KNOB) && programs.can_use_layer()? {
+    if plan.knobs.nodes.layer && programs.can_use_layer()? {
         return Ok(());
     }
-    plan.knobs.remove(shim::LAYER_KNOB);
+    plan.knobs.nodes.layer = false;
     match programs.shim_incompatibility()? {
-        None => drop(plan.knobs.insert(shim::SHIM_KNOB.to_owned(), true.into())),
+        None => plan.knobs.nodes.shim = true,
         Some(why) => {
             print_stderr(&format!(
                 "squall: this plan now runs in real time: {}",
@@ -44,12 +44,14 @@ pub(super) fn configure_shims(plan: &mut Plan, is_replaced: bool) -> Result<(), 
 /// if they have shims already. Returns `false` if only real time is left.
 pub(super) fn add_shims(plan: &mut Plan) -> Result<bool, Failure> {
     let programs = Programs::from_plan(plan);
-    let (knob, is_possible) = if plan.knobs.contains_key(shim::SHIM_KNOB) {
-        (shim::LAYER_KNOB, !plan.knobs.contains_key(shim::LAYER_KNOB) && programs.can_use_layer()?)
+    let nodes = &mut plan.knobs.nodes;
+    let (knob, is_possible) = if nodes.shim {
+        let is_possible = !nodes.layer && programs.can_use_layer()?;
+        (&mut nodes.layer, is_possible)
     } else {
-        (shim::SHIM_KNOB, programs.may_load_shims() && programs.shim_incompatibility()?.is_none())
+        (&mut nodes.shim, programs.may_load_shims() && programs.shim_incompatibility()?.is_none())
     };
-    plan.knobs.extend(is_possible.then(|| (knob.to_owned(), true.into())));
+    *knob |= is_possible;
     Ok(is_possible)
 }
 

@@ -2,8 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use serde_json::json;
-use squall_servers::{Backend, ClusterFile, ClusterKnob, Environment, Overrides, Simulation};
+use squall_servers::{ClusterFile, Environment, Overrides, Simulation, check_power_loss};
 use squall_terminal::exit::{Cause, Failure};
 use squall_terminal::out::print_stderr;
 use squall_terminal::suggestions::unknown_name_message;
@@ -11,14 +10,12 @@ use squall_workbench::server_faults::{
     CustomFaults, KILL_BETWEEN_WRITES, POWER, TORN_WRITE, has, with_events,
 };
 use squall_world::faults::Property;
-use squall_world::holds::HOLDS_KNOB;
-use squall_world::real::{CLUSTER, IMAGES_KNOB, STALL_FAULT, STALL_SYNC_FAULT};
-use squall_world::variations::{BOOT_KNOB, RESEEDS_KNOB};
+use squall_world::knobs::{Backend, ServerKnobs};
+use squall_world::real::{STALL_FAULT, STALL_SYNC_FAULT};
 use squall_world::{ClockKind, EventPlan, Plan};
 
-use super::simulation::{ENGINE_KNOB, ENVIRONMENT_KNOB, RECORDING_KNOB, Shims, impossible};
+use super::simulation::{Shims, impossible};
 use crate::cli::TestArgs;
-use crate::start_time::START_TIME_KNOB;
 
 const CLOCKS: [&str; 3] = ["auto", "virtual", "wall"];
 /// A simulated hunt shortens the recovery, which real servers need in full.
@@ -106,11 +103,15 @@ fn requested_backend(args: &TestArgs) -> Result<Option<Backend>, Failure> {
 
 /// Converts a plan of simulated servers, with the nearest fault that exists in real time for each.
 pub(crate) fn convert_to_real_time(plan: &Plan) -> Result<Plan, Failure> {
-    let mut knob = ClusterKnob::from_plan(plan)
+    let mut knob = plan
+        .knobs
+        .servers
+        .cluster
+        .clone()
         .ok_or_else(|| Failure::usage("--clock applies only to the runs of a cluster file"))?;
     let overrides = Overrides { workload: Some(&plan.workload), client: knob.client.as_deref() };
     knob.network = ClusterFile::read(&knob.file, overrides)?.select_backend(None)?;
-    knob.power &= knob.network.check_supports_power_loss().is_ok();
+    knob.power &= check_power_loss(knob.network).is_ok();
 
     let mut events = Vec::new();
     for event in &plan.events {
@@ -119,19 +120,17 @@ pub(crate) fn convert_to_real_time(plan: &Plan) -> Result<Plan, Failure> {
     }
 
     let mut plan = with_events(Plan { clock: ClockKind::Wall, ..plan.clone() }, events);
-    for name in [
-        BOOT_KNOB,
-        HOLDS_KNOB,
-        RESEEDS_KNOB,
-        ENGINE_KNOB,
-        ENVIRONMENT_KNOB,
-        RECORDING_KNOB,
-        IMAGES_KNOB,
-        START_TIME_KNOB,
-    ] {
-        plan.knobs.remove(name);
-    }
-    plan.knobs.insert(CLUSTER.to_owned(), json!(knob));
+    // The other knobs of servers apply only to a simulation.
+    let ServerKnobs { followers, leader_faults, warm_up_ms, first_command, .. } =
+        plan.knobs.servers;
+    plan.knobs.servers = ServerKnobs {
+        cluster: Some(knob),
+        followers,
+        leader_faults,
+        warm_up_ms,
+        first_command,
+        ..ServerKnobs::default()
+    };
     plan.phases.recovery_ms = plan.phases.recovery_ms.max(REAL_RECOVERY_MS_MIN);
     Ok(plan)
 }

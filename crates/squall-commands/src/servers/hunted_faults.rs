@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use squall_servers::{Backend, ClusterFile};
+use squall_servers::{ClusterFile, check_power_loss};
 use squall_workbench::{POWER, Settings};
 use squall_world::faults::{Family, Property};
+use squall_world::knobs::Backend;
 use squall_world::real::{
     LOSE_RESPONSE_FAULT, REDEPLOY_FAULT, RESET_FAULT, STALL_FAULT, STALL_SYNC_FAULT,
 };
@@ -67,7 +68,7 @@ impl HuntedCluster<'_> {
         }
         if has(name, Property::NeedsPowerLoss)
             && !self.is_simulated
-            && let Err(it) = self.network.check_supports_power_loss()
+            && let Err(it) = check_power_loss(self.network)
         {
             return Some(format!("{}; try: {}", it.why, it.remedy));
         }

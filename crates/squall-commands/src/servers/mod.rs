@@ -14,9 +14,8 @@ pub(crate) mod variations;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
-use serde_json::{Value, json};
 use squall_config::{Entry, Error};
-use squall_servers::{Backend, Clock, ClusterFile, ClusterKnob, Overrides, Servers};
+use squall_servers::{Clock, ClusterFile, Overrides, Servers, check_power_loss};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{StatusLine, escape_for_display, print_stderr};
 use squall_terminal::suggestions::unknown_name_message;
@@ -25,9 +24,8 @@ use squall_workbench::server_faults::{
 };
 use squall_workbench::server_hunt::ServerHunt;
 use squall_workbench::{NodeChoice, POWER, Settings, WorldBuilder, check_plan};
-use squall_workload::operations::OPERATIONS;
 use squall_world::faults::{Family, Property};
-use squall_world::real::{CLUSTER, FAIL_ON_ERRORS_KNOB, SDK_KNOB, STORM_LIMIT_KNOB, WARM_UP_KNOB};
+use squall_world::knobs::{Backend, ClusterKnob, Knobs};
 use squall_world::variations::Variation;
 use squall_world::{Bounds, ClockKind, EventPlan, Plan, Shape, World};
 
@@ -149,8 +147,8 @@ impl Cluster {
         if args.keep_ports && (network != Backend::Proxies || !args.is_interactive) {
             return Err(Failure::usage("--keep-ports requires squall play and --network proxies"));
         }
-        settings.options.extend(read_knobs(&file).map_err(invalid)?);
-        settings.options.push((SDK_KNOB, json!(args.ignore_assertion)));
+        read_knobs(&file, &mut settings.knobs).map_err(invalid)?;
+        settings.knobs.checks.ignored_assertions.clone_from(&args.ignore_assertion);
         let is_chosen = args.nemesis.is_some() || file.settings.get("nemesis").is_some();
         let mut left_out = Vec::new();
         if args.is_hunt {
@@ -184,8 +182,8 @@ impl Cluster {
             warm_up_ms,
         };
         cluster.check_faults(&file)?;
-        cluster.knob.power = cluster.needs_power_loss()
-            || args.is_interactive && network.check_supports_power_loss().is_ok();
+        cluster.knob.power =
+            cluster.needs_power_loss() || args.is_interactive && check_power_loss(network).is_ok();
         Ok((cluster, settings))
     }
 
@@ -241,7 +239,7 @@ impl Cluster {
         }
         let network = self.knob.network;
         let power = (self.needs_power_loss() && !self.is_simulated)
-            .then(|| (POWER, network.check_supports_power_loss()));
+            .then(|| (POWER, check_power_loss(network)));
         let clocks = (self.has_fault_matching(|it| family(it) == Family::ClockSkew)
             && !self.is_simulated)
             .then(|| ("clock-skew", Clock::check_supported(network)));
@@ -269,7 +267,7 @@ impl Cluster {
 
     /// Turns a plan for a program into one for these servers.
     pub(crate) fn adapt_plan(&self, mut plan: Plan) -> Plan {
-        plan.knobs.remove("bin");
+        plan.knobs.nodes.bin = None;
         if self.is_simulated {
             plan.clock = ClockKind::Virtual;
             self.start_time.add_to(&mut plan);
@@ -277,9 +275,8 @@ impl Cluster {
         if let Some(shims) = &self.shims {
             shims.add_to(&mut plan);
         }
-        plan.knobs.insert(CLUSTER.to_owned(), json!(self.knob));
-        plan.knobs.insert(squall_servers::REVISION_KNOB.to_owned(), json!(3));
-        plan.knobs.extend(self.warm_up_ms.get().map(|ms| (WARM_UP_KNOB.to_owned(), json!(ms))));
+        plan.knobs.servers.cluster = Some(self.knob.clone());
+        plan.knobs.servers.warm_up_ms = self.warm_up_ms.get().copied();
         self.hunt.custom_faults.fill_in_events(&mut plan, &self.hunt.faults);
         self.hunt.exemptions.apply(&mut plan);
         if self.schedule.0.is_empty() {
@@ -332,25 +329,21 @@ fn read_accepted(file: &ClusterFile) -> Result<Vec<String>, Error> {
     file.settings.get("accept").into_iter().flat_map(Entry::list).map(read).collect()
 }
 
-/// Returns the settings of a file that its plans record as knobs.
-fn read_knobs(file: &ClusterFile) -> Result<Vec<(&'static str, Value)>, Error> {
-    let mut knobs = Vec::new();
-    let operations = file.operations();
-    if !operations.is_empty() {
-        knobs.push((OPERATIONS, json!(operations)));
-    }
+/// Copies the settings of a file that its plans record as knobs.
+fn read_knobs(file: &ClusterFile, knobs: &mut Knobs) -> Result<(), Error> {
+    knobs.workload.operations = file.operations().to_vec();
 
-    if let Some(entry) = file.settings.get(STORM_LIMIT_KNOB) {
+    if let Some(entry) = file.settings.get("storm_limit") {
         let Ok(messages @ 1..) = entry.text()?.parse::<u32>() else {
             return Err(entry.error("expected a number of messages from 1 to 4294967295"));
         };
-        knobs.push((STORM_LIMIT_KNOB, messages.into()));
+        knobs.checks.storm_limit = Some(messages.into());
     }
 
-    if file.settings.get(FAIL_ON_ERRORS_KNOB).map_or(Ok(false), Entry::flag)? {
-        knobs.push((FAIL_ON_ERRORS_KNOB, true.into()));
+    if let Some(entry) = file.settings.get("fail_on_errors") {
+        knobs.checks.fail_on_errors = entry.flag()?;
     }
-    Ok(knobs)
+    Ok(())
 }
 
 /// Returns the workload that the command line names, if any.
@@ -430,7 +423,7 @@ fn parse_with_file_defaults(
     hunt.has_drivers = file.has_drivers();
     hunt.has_check = file.has_check();
     hunt.fails_on_errors =
-        file.settings.get(FAIL_ON_ERRORS_KNOB).is_some_and(|entry| entry.flag() == Ok(true));
+        file.settings.get("fail_on_errors").is_some_and(|entry| entry.flag() == Ok(true));
     hunt.first_commands = file.first_commands();
     Ok((settings, hunt))
 }

@@ -2,13 +2,12 @@
 
 use std::env;
 
-use squall_servers::{ClusterFile, ClusterKnob, Overrides};
+use squall_servers::{ClusterFile, Overrides};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stderr;
 use squall_world::Plan;
-use squall_world::real::IMAGES_KNOB;
 
-use super::simulation::{ENVIRONMENT_KNOB, Project, RecordedEnvironment, Recording};
+use super::simulation::{Project, RecordedEnvironment, Recording};
 use crate::replay::{ChangedInputs, list_names};
 
 pub(crate) fn find_changed_inputs(plan: &Plan) -> Result<ChangedInputs, Failure> {
@@ -16,7 +15,7 @@ pub(crate) fn find_changed_inputs(plan: &Plan) -> Result<ChangedInputs, Failure>
         return Ok(ChangedInputs { is_unrecorded: true, ..ChangedInputs::default() });
     };
     let project = Project::of(plan);
-    let environment = RecordedEnvironment::of(plan)?;
+    let environment = RecordedEnvironment::of(plan);
     let mut names = recording.files.changed_files(&project);
     names.extend(find_changed_images(plan, &project)?);
     // The project's own files come first.
@@ -34,25 +33,27 @@ pub(crate) fn find_changed_inputs(plan: &Plan) -> Result<ChangedInputs, Failure>
 }
 
 fn find_changed_images(plan: &Plan, project: &Project) -> Result<Vec<String>, Failure> {
-    let Some((recorded, knob)) = plan.knobs.get(IMAGES_KNOB).zip(ClusterKnob::from_plan(plan))
-    else {
+    let recorded = &plan.knobs.servers.images;
+    let Some(knob) = plan.knobs.servers.cluster.as_ref().filter(|_| !recorded.is_empty()) else {
         return Ok(Vec::new());
     };
-    let mut environment = RecordedEnvironment::of(plan)?.apply(project);
+    let mut environment = RecordedEnvironment::of(plan).apply(project);
     environment.image_cache = super::backend::image_cache(&knob.file)?;
     let overrides = Overrides { workload: Some(&plan.workload), client: knob.client.as_deref() };
     let file = ClusterFile::read_for_simulation(&knob.file, overrides, &environment, Some(plan))?;
 
-    let changed = file.image_digests().filter(|(service, digest)| recorded[service] != *digest);
+    let changed = file
+        .image_digests()
+        .filter(|(service, digest)| recorded.get(*service).is_none_or(|old| old != digest));
     Ok(changed.map(|(service, _)| format!("the image of {service}")).collect())
 }
 
 /// Names the variables that the project mentions, and that the servers do not get as they are now.
 pub(crate) fn warn_about_variables(plan: &Plan) -> Result<(), Failure> {
-    let recording = Recording::of(plan).filter(|_| plan.knobs.contains_key(ENVIRONMENT_KNOB));
+    let recording = Recording::of(plan).filter(|_| plan.knobs.servers.environment.is_some());
     let Some(recording) = recording else { return Ok(()) };
     let project = Project::of(plan);
-    let environment = RecordedEnvironment::of(plan)?;
+    let environment = RecordedEnvironment::of(plan);
     let unset = environment.names().filter(|name| env::var_os(name).is_none());
     let (lost, restored) = unset
         .map(str::to_owned)

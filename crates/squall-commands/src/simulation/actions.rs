@@ -7,8 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use squall_node::ActorId;
-use squall_workbench::{LoadChange, ManualActions, ManualRequest, check_manual_request, workloads};
+use squall_workbench::{ManualActions, check_manual_request, workloads};
 use squall_world::faults::FaultAction;
+use squall_world::knobs::{LoadChange, ManualRequest};
 use squall_world::{ClockKind, Edit, EventPlan, OpsPlan, Plan, TimedMessageRef, node_id};
 
 use squall_page::commands::{Action, MessageAction, MessageId};
@@ -77,7 +78,7 @@ pub(super) fn set_clock_offset(plan: &mut Plan, at_us: u64, node: &str, offset_u
 /// `finish` is still allowed if the main phase ended on its own.
 fn check_run_not_ended(plan: &Plan, at_us: u64, action: &Action) -> Result<(), String> {
     let main_us = plan.phases.main_ms.saturating_mul(1_000);
-    let is_ended = match ManualActions::from_plan(plan)?.finish_us {
+    let is_ended = match plan.knobs.clients.finish_us {
         Some(finish_us) => finish_us <= at_us,
         None => main_us <= at_us && *action != Action::Finish,
     };
@@ -100,7 +101,7 @@ pub(super) fn cut_links_at(plan: &Plan, at_us: u64) -> BTreeSet<Link> {
 
 /// Returns the most recently set background load in requests per second, or 0 if there is none.
 pub(super) fn current_load(plan: &Plan) -> u64 {
-    let loads = ManualActions::from_plan(plan).map(|it| it.loads).unwrap_or_default();
+    let loads = &plan.knobs.clients.loads;
     let gap_max_ns = loads.last().map_or(plan.ops.gap_max_ns, |load| load.gap_max_ns);
     2_000_000_000_u64.checked_div(gap_max_ns).map_or(0, |rate| rate.max(1))
 }
@@ -306,7 +307,7 @@ impl PlanEditor<'_> {
     }
 
     fn update_manual_ops(&mut self, change: impl FnOnce(&mut ManualActions)) -> Result<(), String> {
-        let mut by_hand = ManualActions::from_plan(self.plan)?;
+        let mut by_hand = ManualActions::from_plan(self.plan);
         change(&mut by_hand);
         by_hand.write_to(self.plan);
         self.plan.ops.to = required_slots(self.plan, &by_hand);
@@ -340,7 +341,7 @@ pub(super) fn prepare_interactive_plan(mut plan: Plan) -> Plan {
     by_hand.write_to(&mut plan);
     let workload = workloads::find(&plan.workload);
     if workload.is_some_and(|it| it.shows_progress) && plan.clock == ClockKind::Virtual {
-        plan.knobs.insert("progress".to_owned(), true.into());
+        plan.knobs.clients.progress = true;
     }
     plan.ops.to = required_slots(&plan, &by_hand);
     plan

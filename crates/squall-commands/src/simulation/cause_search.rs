@@ -30,7 +30,7 @@ impl CauseSearch {
         let stop = Arc::new(AtomicBool::new(false));
         let (mut plan, stops) = (plan.clone(), Arc::clone(&stop));
         let search = move || {
-            let mut by_hand = ManualActions::from_plan(&plan).ok()?;
+            let mut by_hand = ManualActions::from_plan(&plan);
             by_hand.finish_us.get_or_insert(at_us);
             by_hand.write_to(&mut plan);
             let plan = Arc::new(plan);

@@ -134,7 +134,8 @@ impl InteractiveRun {
     /// Returns whether this node implementation elects a leader.
     fn has_elections(&self) -> bool {
         let mut nodes = nodes::for_workload(&self.base_plan.workload);
-        let node = nodes.find(|node| Some(node.name) == self.base_plan.text_knob("impl"));
+        let node =
+            nodes.find(|node| Some(node.name) == self.base_plan.knobs.nodes.built_in.as_deref());
         node.is_some_and(|node| node.promises.contains(&"vote-reply"))
     }
 
@@ -532,10 +533,7 @@ fn to_nanos(time: Duration) -> u64 {
 /// Returns the operations that users can request. Some nodes support only a subset of their
 /// workload's operations.
 fn available_functions(plan: &Plan) -> Vec<OperationSignature> {
-    let own = plan.text_knob("functions");
-    let is_there = |(name, _): &OperationSignature| {
-        own.is_none_or(|own| own.split(',').any(|known| known == *name))
-    };
+    let is_there = |(name, _): &OperationSignature| plan.knobs.clients.uses_function(name);
     manual_functions(&plan.workload).iter().copied().filter(is_there).collect()
 }
 

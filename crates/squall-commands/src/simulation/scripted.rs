@@ -9,7 +9,8 @@ use serde_json::Value;
 use squall_page::RunSource;
 use squall_page::commands::{Action, MessageId};
 use squall_terminal::exit::Failure;
-use squall_workbench::{ManualActions, ManualRequest, check_manual_request, check_run};
+use squall_workbench::{ManualActions, check_manual_request, check_run};
+use squall_world::knobs::ManualRequest;
 
 use super::actions::set_clock_offset;
 use super::simulator::Simulator;
@@ -90,7 +91,7 @@ impl ScriptedRun {
     pub fn send_burst(&mut self, commands: &[String]) -> Result<(), String> {
         self.check_open()?;
         let mut plan = (*self.0.stage.plan).clone();
-        let mut manual = ManualActions::from_plan(&plan)?;
+        let mut manual = ManualActions::from_plan(&plan);
         let mut applied = Vec::new();
         let mut at_us = self.0.stage.to_plan_us(self.0.now_ns()) + BURST_INTERVAL_US;
 

@@ -5,10 +5,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use squall_workbench::{
-    CheckedRun, Job, RunPurpose, RunVerdict, SharedLaunchers, Store, WorkerPool, check_run, shim,
+    CheckedRun, Job, RunPurpose, RunVerdict, SharedLaunchers, Store, WorkerPool, check_run,
 };
-use squall_world::monitor::INVARIANTS_KNOB;
-use squall_world::real::JUDGES_STARTUP_KNOB;
 use squall_world::{ClockKind, Plan};
 
 use super::{
@@ -169,10 +167,8 @@ impl DecidingRun {
             let is_virtual = request.timing.is_virtual();
             let clock = if is_virtual { ClockKind::Virtual } else { ClockKind::Wall };
             let mut plan = Plan { clock, ..plan.clone() };
-            plan.knobs
-                .extend(request.timing.has_shims.then(|| (shim::SHIM_KNOB.into(), true.into())));
-            plan.knobs
-                .extend(request.timing.uses_layer.then(|| (shim::LAYER_KNOB.into(), true.into())));
+            plan.knobs.nodes.shim |= request.timing.has_shims;
+            plan.knobs.nodes.layer |= request.timing.uses_layer;
             plan
         })
     }
@@ -240,7 +236,7 @@ impl TestRequest {
     /// Makes servers that never become ready fail their run, which is otherwise an error.
     pub(crate) fn judge_startup(&mut self) {
         if self.is_simulated_cluster() {
-            self.settings.options.push((JUDGES_STARTUP_KNOB, true.into()));
+            self.settings.knobs.checks.judges_startup = true;
         }
     }
 
@@ -258,7 +254,7 @@ impl TestRequest {
         }
 
         if let Some(name) = invariants.filter(|_| brief.judged.livelock().is_some()) {
-            self.settings.options.push((INVARIANTS_KNOB, name.into()));
+            self.settings.knobs.checks.invariants = Some(name.into());
         }
         self.log_options.detail = RunDetail::WithLines;
         let detailed = self.run_and_save(&|request| request.generate_plan(seed))?;

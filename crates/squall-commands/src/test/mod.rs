@@ -22,11 +22,10 @@ mod warnings;
 use std::sync::Arc;
 use std::time::Duration;
 
-use squall_workbench::manifest;
 use squall_workbench::workloads::WORKLOADS;
 use squall_workbench::{
     CheckedRun, MinimizeOptions, RunPurpose, RunVerdict, SavedRunDir, SharedLaunchers, Store,
-    check_run, has_program,
+    check_run, manifest,
 };
 use squall_world::Plan;
 
@@ -273,7 +272,7 @@ pub(crate) fn execute_plan(
         files_read = files.filter(|_| !stop::is_requested());
         run_dir.write_plan(plan)?;
         report
-    } else if has_program(plan) {
+    } else if plan.has_program() {
         let homes = DataDirs::new(run_dir.node_log_dir()?, loud.stderr)?;
         let homes = homes.with_input_recording(run_dir.path.join(INPUTS_DIR))?;
         run_with_programs(plan, trace, &homes)?

@@ -4,7 +4,7 @@ use std::fs;
 use std::path::Path;
 
 use squall_terminal::out::shell_quote;
-use squall_workbench::{RunVerdict, has_program};
+use squall_workbench::RunVerdict;
 use squall_world::{ClockKind, End};
 
 use super::ReportData;
@@ -61,7 +61,7 @@ impl<'a> NextStep<'a> {
         if let Some(suggestion) = data.suggestion {
             return Self::Suggested(suggestion);
         }
-        if !has_program(plan) || checked.end == End::Interrupted {
+        if !plan.has_program() || checked.end == End::Interrupted {
             return Self::View;
         }
 
@@ -122,7 +122,7 @@ fn list_offers(data: &ReportData<'_>, run: &str) -> Vec<Offer> {
     let is_simulated = plan.clock == ClockKind::Virtual;
     if plan.has_servers() {
         offers.extend(is_simulated.then(|| Offer::new("help", "", EXEC_HELP)));
-    } else if let Some(node) = suspect(data).filter(|_| has_program(plan)) {
+    } else if let Some(node) = suspect(data).filter(|_| plan.has_program()) {
         let arguments = format!("{run} --node {}", shell_quote(node));
         offers.push(Offer::new("replay", "one node alone", arguments));
     }
@@ -149,7 +149,7 @@ fn suspect<'a>(data: &ReportData<'a>) -> Option<&'a str> {
 
 /// Returns the files that are worth opening, relative to `dir`. Some may not exist.
 fn list_files(data: &ReportData<'_>, dir: &Path) -> Vec<String> {
-    let mut files = Vec::from_iter(has_program(data.plan).then(|| "node-logs/".to_owned()));
+    let mut files = Vec::from_iter(data.plan.has_program().then(|| "node-logs/".to_owned()));
     if data.checked.word != RunVerdict::Broken {
         return files;
     }

@@ -10,11 +10,11 @@ use serde_json::json;
 use squall_check::{Outcome, Reason, Remedy, Verdict};
 use squall_history::{Kind, Value, strip_colors, wrap_text};
 use squall_workbench::{
-    AssertionResult, CheckedRun, MinimizedPlan, POWER, RunVerdict, has_program,
-    is_fault_inapplicable, metric_value,
+    AssertionResult, CheckedRun, MinimizedPlan, POWER, RunVerdict, is_fault_inapplicable,
+    metric_value,
 };
 use squall_world::faults::Fault;
-use squall_world::real::{APPLICATION_ERROR, CHECK_RUNS, FAIL_ON_ERRORS_KNOB, is_reserved_mark};
+use squall_world::real::{APPLICATION_ERROR, CHECK_RUNS, is_reserved_mark};
 use squall_world::{ClockKind, End, Finding, Plan};
 
 use super::next_steps::format_next_steps;
@@ -201,7 +201,7 @@ pub(crate) fn format_violation(data: &ReportData<'_>) -> String {
 
 /// Returns whether a hunt has made the plan.
 pub(crate) fn is_hunted(plan: &Plan) -> bool {
-    plan.knobs.get("hunt") == Some(&true.into())
+    plan.knobs.hunt
 }
 
 /// Returns whether a violation has anomalies to show. These are printed before the list of
@@ -266,14 +266,14 @@ pub(super) fn format_seeds_headline(
 
 /// Describes the cluster: its node count, node implementation and clock.
 pub(crate) fn describe_cluster(plan: &Plan) -> String {
-    let what = match (plan.text_knob("bin"), plan.text_knob("impl")) {
-        (Some(bin), _) => bin.rsplit('/').next().unwrap_or(bin).to_owned(),
-        _ if plan.knobs.contains_key("own_node") => "Rust node".to_owned(),
+    let what = match (&plan.knobs.nodes.bin, plan.knobs.nodes.built_in.as_deref()) {
+        (Some(bin), _) => bin.file_name().unwrap_or(bin.as_os_str()).to_string_lossy().into_owned(),
+        _ if plan.knobs.nodes.own_node => "Rust node".to_owned(),
         (None, Some(node)) if node != plan.workload => format!("built-in {node}"),
         // The default node is named after the workload, which is already shown.
         (None, _) => "built-in".to_owned(),
     };
-    let mixed = if plan.knobs.contains_key("bins") { " and others" } else { "" };
+    let mixed = if !plan.knobs.nodes.bins.is_empty() { " and others" } else { "" };
     let clock = match plan.clock {
         ClockKind::Virtual => "virtual time",
         ClockKind::Wall => "real time",
@@ -398,7 +398,7 @@ fn write_findings(data: &ReportData<'_>, paint: Painter, out: &mut String) {
         write_finding(first, &format_occurrences(first, *count, findings), paint, out);
         if first.code == APPLICATION_ERROR {
             servers::write_warning_details(data.checked, first, out);
-            if !data.plan.has_flag(FAIL_ON_ERRORS_KNOB) {
+            if !data.plan.knobs.checks.fail_on_errors {
                 write_paragraph(6, servers::SETTING_ADVICE, out);
             }
         }
@@ -510,8 +510,8 @@ fn write_metrics(data: &ReportData<'_>, paint: Painter, out: &mut String) {
         if data.subcommand == "analyze" && checked.goals.contains_key(CHECK_RUNS) {
             row("check", "its saved result is shown; squall replay runs it again");
         }
-    } else if let Some(functions) = data.plan.text_knob("functions") {
-        let functions = functions.replace(',', ", ");
+    } else if let Some(functions) = &data.plan.knobs.clients.functions {
+        let functions = Vec::from_iter(functions.names()).join(", ");
         row("functions", &format!("only {functions}: the node declares no others"));
     }
     if let Some(per_op) =
@@ -570,7 +570,7 @@ fn write_unmet_goals(data: &ReportData<'_>, paint: Painter, row: &mut dyn FnMut(
         row("", &format!("{} {}", paint.warning("?"), escape_for_display(unmet)));
     }
     // The goals of built-in nodes include features that a workload never uses.
-    let goals = data.checked.goals.iter().filter(|_| has_program(data.plan));
+    let goals = data.checked.goals.iter().filter(|_| data.plan.has_program());
     let goals = goals.filter(|(name, _)| !data.plan.has_servers() || !is_reserved_mark(name));
     for (name, _) in goals.filter(|(_, count)| **count == 0) {
         row("never true", &format!("sometimes {}", escape_for_display(name)));
@@ -598,7 +598,7 @@ fn write_fault_warnings(data: &ReportData<'_>, paint: Painter, row: &mut dyn FnM
 
     // In virtual time, a plain kill of a program comes only after a whole step.
     let plan = data.plan;
-    let is_simulated_program = plan.clock == ClockKind::Virtual && has_program(plan);
+    let is_simulated_program = plan.clock == ClockKind::Virtual && plan.has_program();
     let has_only_plain_kills =
         checked.faults.contains_key("kill") && !plan.faults().any(|fault| fault.needs_file_hooks());
     if checked.word == RunVerdict::Held && is_simulated_program && has_only_plain_kills {
@@ -608,7 +608,7 @@ fn write_fault_warnings(data: &ReportData<'_>, paint: Painter, row: &mut dyn FnM
     if metric_value(&checked.results, "cut-messages").as_deref() == Some("0") {
         let mark = paint.warning("?");
         row("", &format!("{mark} the partitions had no effect: no message crossed them."));
-        if data.plan.knobs.contains_key("bin") {
+        if data.plan.knobs.nodes.bin.is_some() {
             row("", "Messages sent via the nodes' own sockets or files bypass squall.");
         }
     }

@@ -14,8 +14,8 @@ use squall_workbench::{
     OPTION_LIMITS, OUTAGE_KINDS, POWER, RunPurpose, Settings, TOPOLOGIES, Topology,
 };
 use squall_world::faults::{FAULTS, Fault};
-use squall_world::monitor::INVARIANTS_KNOB;
-use squall_world::{BYZANTINE, Plan, SERVICE_TIME_KNOB, Shape, check_node_name};
+use squall_world::knobs::Knobs;
+use squall_world::{Plan, Shape, check_node_name};
 
 use super::command_line::CommandLine;
 use super::message_log::LogOptions;
@@ -71,7 +71,6 @@ const DEFAULT_WORKLOAD: &str = "lin-kv";
 const NODES_MAX: u64 = 10_000;
 /// Each hash seed needs a launcher of its own, whose start costs as much as five short runs.
 const SEEDS_PER_HASH_SEED: u64 = 64;
-const HASH_SEED_KNOB: &str = "hash_seed";
 const SERVICE_TIME_US_MAX: u64 = 10_000_000;
 
 impl TestRequest {
@@ -179,7 +178,7 @@ impl TestRequest {
         let mut plan = self.timing.plan(&self.settings, seed);
         if self.shares_hash_seeds && self.settings.has_program() && self.timing.is_virtual() {
             let first = seed - seed % SEEDS_PER_HASH_SEED;
-            plan.knobs.insert(HASH_SEED_KNOB.to_owned(), (first & u64::from(u32::MAX)).into());
+            plan.knobs.nodes.hash_seed = u32::try_from(first & u64::from(u32::MAX)).ok();
         }
         match &self.cluster {
             Some(cluster) => cluster.adapt_plan(plan),
@@ -252,10 +251,7 @@ fn parse_assertions(args: &TestArgs, workload: &Workload) -> Result<Vec<Assertio
 }
 
 /// Parses the workload-specific options.
-fn parse_workload_options(
-    args: &TestArgs,
-    workload: &Workload,
-) -> Result<Vec<(&'static str, Value)>, Failure> {
+fn parse_workload_options(args: &TestArgs, workload: &Workload) -> Result<Knobs, Failure> {
     let models = args.consistency_models.as_deref();
     match (models, descriptor(workload.name).filter(|it| !it.levels.is_empty())) {
         (Some(name), Some(keys)) if keys.level(name).is_none() => {
@@ -281,7 +277,7 @@ fn parse_workload_options(
         ("--key-count", "key_count", number("--key-count", &args.key_count)?),
         ("--servers", "servers", number("--servers", &args.servers)?),
         ("--slow-servers", "slow_servers", number("--slow-servers", &args.slow_servers)?),
-        ("--byzantine", BYZANTINE, (parse_byzantine_count(args)? > 0).then_some(Value::Null)),
+        ("--byzantine", "byzantine", (parse_byzantine_count(args)? > 0).then_some(Value::Null)),
         (
             "--matching-replies",
             "matching_replies",
@@ -295,7 +291,7 @@ fn parse_workload_options(
             number("--max-writes-per-key", &args.max_writes_per_key)?,
         ),
     ];
-    let mut options = Vec::new();
+    let mut knobs = Knobs::default();
     for (flag, name, value) in given {
         let Some(value) = value else { continue };
         if !workload.options.contains(&name) {
@@ -306,27 +302,29 @@ fn parse_workload_options(
                 workload.name
             )));
         }
-        let limit = OPTION_LIMITS.iter().find(|(known, _)| *known == name);
-        if let Some((_, max)) = limit.filter(|(_, max)| value.as_u64() > Some(*max)) {
+        let limit = OPTION_LIMITS.iter().find(|(known, ..)| *known == name);
+        if let Some((.., max)) = limit.filter(|(.., max)| value.as_u64() > Some(*max)) {
             return Err(Failure::usage(format!("{flag} {value}: the limit is {max}")));
         }
         // `Settings::with_byzantine` sets its own knob.
-        options.extend((name != BYZANTINE).then_some((name, value)));
+        if !value.is_null() {
+            knobs.set(name, value).map_err(Failure::usage)?;
+        }
     }
-    options.extend(has_power_loss(args.nemesis.as_deref()).then(|| (POWER, true.into())));
-    options.extend(parse_service_time(args)?.map(|micros| (SERVICE_TIME_KNOB, micros.into())));
-    options.extend(args.invariants.as_deref().map(|name| (INVARIANTS_KNOB, name.into())));
+    knobs.nodes.power = has_power_loss(args.nemesis.as_deref());
+    knobs.nodes.service_time_us = parse_service_time(args)?;
+    knobs.checks.invariants.clone_from(&args.invariants);
     let has_random_turns = descriptor(workload.name).is_some_and(|it| it.has_random_turns);
     if has_random_turns && (!args.bin.is_empty() || args.cluster.is_some()) && !args.round_robin {
-        options.push(("random_clients", true.into()));
+        knobs.clients.random_clients = true;
     }
     if let Some(kind) = args.outage.as_deref() {
         if !OUTAGE_KINDS.contains(&kind) {
             return Err(Failure::usage(unknown_name_message("outage kind", kind, OUTAGE_KINDS)));
         }
-        options.push(("outage", kind.into()));
+        knobs.checks.outage = Some(kind.to_owned());
     }
-    Ok(options)
+    Ok(knobs)
 }
 
 /// Returns the service time in µs, unless there is none.
@@ -398,7 +396,8 @@ fn parse_settings_for_nodes(
         topology: parse_topology(&args.topology)?,
         concurrency: parse_concurrency(args.concurrency.as_deref(), workload, nodes.len() as u64)?,
         asserts: parse_assertions(args, workload)?,
-        options: parse_workload_options(args, workload)?,
+        knobs: parse_workload_options(args, workload)?,
+        fixed: std::iter::empty().collect(),
         availability: parse_availability(args.availability.as_deref())?,
         nil_read_is_initial: match nil_read {
             "any" => false,

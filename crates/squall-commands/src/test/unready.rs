@@ -8,7 +8,6 @@ use squall_terminal::exit::{Cause, Failure};
 use squall_terminal::out::{Painter, print_stderr};
 use squall_terminal::stop;
 use squall_workbench::{SavedRunDir, Store, write_event_sequence};
-use squall_world::real::JUDGES_STARTUP_KNOB;
 use squall_world::{ClockKind, Plan};
 
 use super::{LogOptions, RunDetail, execute_plan, run_dir_name};
@@ -43,7 +42,7 @@ pub(crate) fn save_startup(failure: Failure, mut plan: Plan, store: &Path) -> Fa
         return failure;
     };
 
-    plan.knobs.insert(JUDGES_STARTUP_KNOB.to_owned(), true.into());
+    plan.knobs.checks.judges_startup = true;
     let mut plan = Arc::new(plan);
     let options = LogOptions { detail: RunDetail::WithLines, ..LogOptions::default() };
     let Ok((checked, _)) = execute_plan(&mut plan, &run_dir, options) else {

@@ -12,6 +12,7 @@ use squall_terminal::out::{
 use squall_terminal::stop;
 use squall_workbench::{CheckedRun, RunVerdict, metric_value};
 use squall_world::ClockKind;
+use squall_world::knobs::Engine;
 
 use super::livelock::write_related_rule;
 use super::stage_notes::format_next_stage;
@@ -454,6 +455,9 @@ fn last_line_before_exit(checked: &CheckedRun) -> Option<&str> {
 
 /// Returns the engine of a run of simulated servers.
 fn name_engine(plan: &squall_world::Plan) -> Option<&str> {
-    let name = plan.knobs.get("engine").and_then(|knob| knob["name"].as_str());
-    (plan.has_servers() && plan.clock == ClockKind::Virtual).then(|| name.unwrap_or("layer"))
+    let name = match plan.knobs.servers.engine {
+        Some(Engine::Shims { .. }) => "shims",
+        None => "layer",
+    };
+    (plan.has_servers() && plan.clock == ClockKind::Virtual).then_some(name)
 }

@@ -7,8 +7,10 @@ use std::path::Path;
 use std::time::Duration;
 
 use squall_history::observations::ObservationLog;
-use squall_servers::{Backend, Simulation, longest_wait};
+use squall_machines::{check_backend, check_power_loss};
+use squall_servers::{Simulation, longest_wait};
 use squall_terminal::out::escape_for_display;
+use squall_world::knobs::Backend;
 
 pub(crate) use self::machine_load::describe_if_busy;
 use crate::course::LessonProgram;
@@ -43,5 +45,5 @@ pub(crate) fn check_layer() -> Result<(), String> {
 
 /// Returns whether servers in real time can have disks that lose power.
 pub(crate) fn has_volatile_disks() -> bool {
-    Backend::Namespaces.check().is_ok() && Backend::Namespaces.check_supports_power_loss().is_ok()
+    check_backend(Backend::Namespaces).is_ok() && check_power_loss(Backend::Namespaces).is_ok()
 }

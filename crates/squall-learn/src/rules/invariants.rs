@@ -62,8 +62,7 @@ impl LuaMonitor {
         let lua = script::new_interpreter(FILE)?;
         let globals = lua.globals();
         globals.set("nodes", plan.nodes.clone())?;
-        globals
-            .set("arguments", to_lua(&lua, plan.knobs.get("args").unwrap_or(&[0; 0].into()))?)?;
+        globals.set("arguments", plan.knobs.nodes.args.clone())?;
         let start: Function = lua.unpack(script::run(&lua, PRELUDE)?)?;
         script::run(&lua, (FILE, source))?;
         let report_skipped = lua.create_function(|_, (title, why): (String, mlua::BString)| {

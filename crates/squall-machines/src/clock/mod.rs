@@ -8,7 +8,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use crate::{Backend, Machines, Unavailable};
+use squall_world::knobs::Backend;
+
+use crate::{Machines, Unavailable};
 
 const LIBRARY: &str = "libfaketimeMT.so.1";
 const OFFSET_FILE: &str = "offset";

@@ -4,6 +4,7 @@ use std::io;
 use std::path::Path;
 use std::time::Duration;
 
+use squall_world::knobs::Backend;
 use tempfile::TempDir;
 use tokio::runtime::Builder;
 use tokio::sync::mpsc::unbounded_channel;
@@ -12,7 +13,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{CommandRun, Ending, OUTPUT_BYTES_MAX, SdkSink, TestCommand};
 use crate::protocol::HolderRole;
-use crate::{Backend, LaunchSpec, Links, Machines, MachinesConfig, Status};
+use crate::{LaunchSpec, Links, Machines, MachinesConfig, Status};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(25);
 

@@ -5,7 +5,7 @@ mod records;
 
 use std::cell::{Cell, RefCell};
 
-use squall_world::real::{ASSERTIONS, SDK_KNOB, TEST_ERROR, is_reserved_mark};
+use squall_world::real::{ASSERTIONS, TEST_ERROR, is_reserved_mark};
 use squall_world::{Finding, Plan};
 use tokio::time::{Instant, sleep};
 
@@ -24,10 +24,8 @@ pub(crate) struct Sdk {
 
 impl Sdk {
     pub(crate) fn new(plan: &Plan) -> Self {
-        let ignored = plan.knobs.get(SDK_KNOB).cloned().unwrap_or_default();
-        let ignored: Vec<String> = serde_json::from_value(ignored).unwrap_or_default();
         Self {
-            records: SdkRecords::new(&ignored).into(),
+            records: SdkRecords::new(&plan.knobs.checks.ignored_assertions).into(),
             findings: RefCell::default(),
             is_in_use: Cell::new(false),
         }
@@ -67,7 +65,7 @@ impl Connector {
     /// Waits for `antithesis_setup` if any program uses an SDK. Not all of those send it, so this
     /// gives up after the start-up timeout.
     pub(crate) async fn wait_for_sdk_setup(&self) {
-        let deadline = Instant::now() + self.config.timeout("init_timeout_ms");
+        let deadline = Instant::now() + self.config.init_timeout();
         self.poll_sdk();
         while self.sdk.is_in_use.get()
             && !self.sdk.records.borrow().is_set_up

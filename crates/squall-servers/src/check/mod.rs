@@ -172,7 +172,7 @@ impl Connector {
     async fn run_once(&self, check: &Script, history: &Path) -> (Option<Failure>, String) {
         let (log, guest) = (self.check_log(), self.machines.client_machine());
         let length = || log.metadata().map_or(0, |it| it.len());
-        let (start, limit) = (length(), self.config.timeout("init_timeout_ms"));
+        let (start, limit) = (length(), self.config.init_timeout());
         let result = match self.prepare_launch(check, (guest, guest), &log) {
             Ok(mut launch) => {
                 launch.env.push((HISTORY_VARIABLE.to_owned(), history.display().to_string()));

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use squall_terminal::stop;
-use squall_world::real::LIVENESS_KNOB;
 use tokio::time::{Instant, sleep};
 
 use super::Failure;
@@ -17,12 +16,8 @@ const INITIAL_SETTLE_TIME: Duration = Duration::from_secs(10);
 const SETTLE_FACTOR_MAX: u32 = 10;
 /// Simulated servers get this long to recover, which outlasts most leases and backoffs.
 pub(crate) const RECOVERY_TIME_MAX: Duration = Duration::from_secs(330);
-/// The longest wait in a hunt's plan that predates [`LIVENESS_KNOB`].
-const BACKOFF_TIME_MAX: Duration = Duration::from_secs(70 * 60);
 /// Servers that are busy even when idle get only this many turns beyond [`RECOVERY_TIME_MAX`].
 const BACKOFF_TURNS_MAX: u64 = 2_000_000;
-/// The limit on turns in a plan that predates [`LIVENESS_KNOB`].
-const OLD_BACKOFF_TURNS_MAX: u64 = 200_000;
 /// A crash is retried this often without a backoff, since each attempt may use up only one of a
 /// pool's stale connections.
 const QUICK_ATTEMPTS: u64 = 12;
@@ -51,7 +46,7 @@ struct Backoff {
 
 impl<'c> Retries<'c> {
     pub(super) fn before_load(connector: &'c Connector) -> Self {
-        let limit = INITIAL_SETTLE_TIME.min(connector.config.timeout("init_timeout_ms"));
+        let limit = INITIAL_SETTLE_TIME.min(connector.config.init_timeout());
         let begun = Instant::now();
         Self {
             connector,
@@ -67,15 +62,15 @@ impl<'c> Retries<'c> {
 
     pub(super) fn after_load(connector: &'c Connector) -> Self {
         let plan = &connector.config.plan;
-        let liveness = plan.number_knob(LIVENESS_KNOB).map(Duration::from_secs);
-        let is_hunted = plan.boot().is_some() || liveness.is_some();
-        let backoff = connector.machines.simulation().filter(|_| is_hunted).map(|it| Backoff {
-            time_min: liveness.unwrap_or_default().min(RECOVERY_TIME_MAX),
-            time_max: liveness.unwrap_or(BACKOFF_TIME_MAX),
-            last_turn: it.turns() + liveness.map_or(OLD_BACKOFF_TURNS_MAX, |_| BACKOFF_TURNS_MAX),
+        let liveness = plan.knobs.checks.liveness_s.map(Duration::from_secs);
+        let simulation = connector.machines.simulation();
+        let backoff = simulation.zip(liveness).map(|(simulation, liveness)| Backoff {
+            time_min: liveness.min(RECOVERY_TIME_MAX),
+            time_max: liveness,
+            last_turn: simulation.turns() + BACKOFF_TURNS_MAX,
         });
 
-        let idle_limit = connector.config.timeout("init_timeout_ms");
+        let idle_limit = connector.config.init_timeout();
         let total_limit = idle_limit * SETTLE_FACTOR_MAX;
         Self { is_final: true, idle_limit, total_limit, backoff, ..Self::before_load(connector) }
     }
@@ -127,7 +122,7 @@ impl<'c> Retries<'c> {
     }
 
     pub(super) fn checks_liveness(&self) -> bool {
-        self.connector.config.plan.knobs.contains_key(LIVENESS_KNOB)
+        self.connector.config.plan.knobs.checks.liveness_s.is_some()
     }
 
     /// Returns whether an unsettled check has had the longest wait.

@@ -15,7 +15,7 @@ use squall_machines::{Change, LaunchSpec};
 use squall_node::{Random, draw_key};
 use squall_terminal::stop;
 use squall_world::Finding;
-use squall_world::real::{DRIVER_RUNS, DRIVER_UNFINISHED, FIRST_COMMAND_KNOB, SKIPPED_TESTS};
+use squall_world::real::{DRIVER_RUNS, DRIVER_UNFINISHED, SKIPPED_TESTS};
 use tokio::sync::RwLock;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep};
@@ -140,7 +140,7 @@ impl Drivers {
     fn choose_first_command(&self) -> Option<Driver> {
         let config = &self.connector.config;
         let commands = self.with_roles(&[Role::First]);
-        let planned = config.plan.text_knob(FIRST_COMMAND_KNOB);
+        let planned = config.plan.knobs.servers.first_command.as_deref();
         let named = commands.iter().find(|command| Some(command.name.as_str()) == planned);
         named.or_else(|| Random::new(config.boot_seed()).pick(&commands)).cloned()
     }
@@ -153,7 +153,7 @@ impl Drivers {
     /// Returns a lane's random numbers at a time. They do not depend on later parts of the plan.
     fn random(&self, lane: u64, at_ms: u64) -> Random {
         let plan = &self.connector.config.plan;
-        let reseed = plan.reseeds().into_iter().rfind(|it| it.at_us / 1_000 <= at_ms);
+        let reseed = plan.knobs.servers.reseeds.iter().rfind(|it| it.at_us / 1_000 <= at_ms);
         Random::new(draw_key(reseed.map_or(plan.seed, |it| it.seed), DOMAIN, lane, at_ms))
     }
 
@@ -227,6 +227,6 @@ impl Drivers {
         };
         let run = machines.run(machines.client_machine(), launch);
         // It fails only if the guest is gone, which the drivers then report.
-        tokio::time::timeout(config.timeout("init_timeout_ms"), run).await.ok();
+        tokio::time::timeout(config.init_timeout(), run).await.ok();
     }
 }

@@ -15,11 +15,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::Value;
 use squall_clients::HttpStatus;
 use squall_node::{Refusal, code};
-use squall_workload::operations::OperationSpec;
 use squall_world::exception::stack_traces::StackTraceScanner;
+use squall_world::operations::OperationSpec;
 use squall_world::real::{
-    APPLICATION_ERROR, ERROR_REQUEST_PREFIX, FAIL_ON_ERRORS_KNOB, ONE_AT_A_TIME_KNOB,
-    REFUSES_WRITES, REJECTED_WRITES, RESPONSES_BEFORE_FAULTS,
+    APPLICATION_ERROR, ERROR_REQUEST_PREFIX, REFUSES_WRITES, REJECTED_WRITES,
+    RESPONSES_BEFORE_FAULTS,
 };
 use squall_world::{Finding, Plan};
 use tokio::sync::{Mutex, MutexGuard};
@@ -120,7 +120,7 @@ impl ErrorWatch {
         Self {
             project,
             record: RefCell::new(Record { logs, ..Record::default() }),
-            turn: config.plan.has_flag(ONE_AT_A_TIME_KNOB).then(Mutex::default),
+            turn: config.plan.knobs.clients.one_at_a_time.then(Mutex::default),
         }
     }
 
@@ -258,12 +258,12 @@ impl ErrorWatch {
     pub(crate) fn report(&self, plan: &Plan, observations: &mut Observations) {
         let record = self.record.borrow();
         assert!(record.has_ended, "a trace may be incomplete while the watch lasts");
-        if plan.has_flag(FAIL_ON_ERRORS_KNOB) {
+        if plan.knobs.checks.fail_on_errors {
             observations.marks.push((RESPONSES_BEFORE_FAULTS.to_owned(), record.responses));
         }
 
         let mut known: Vec<Finding> = Vec::new();
-        for error in causes::find_errors(&record, plan.boot().is_some()) {
+        for error in causes::find_errors(&record, plan.knobs.servers.boot.is_some()) {
             let name = error.name();
             if let Some(first) = known.iter().find(|finding| finding.raw == name) {
                 observations.findings.push(first.clone());

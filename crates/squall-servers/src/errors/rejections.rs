@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use squall_clients::HttpStatus;
-use squall_workload::operations::OperationSpec;
+use squall_world::operations::OperationSpec;
 
 const FORBIDDEN: u64 = 403;
 

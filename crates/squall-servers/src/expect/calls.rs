@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use squall_workload::operations::RESULT_KEY;
+use squall_world::operations::RESULT_KEY;
 
 pub(super) struct Call {
     pub(super) operation: String,

@@ -3,7 +3,7 @@
 use serde_json::{Map, Value};
 use squall_config::{Entry, Error};
 use squall_terminal::suggestions::unknown_name_message;
-use squall_workload::operations::{ArgumentSpec, OperationSpec};
+use squall_world::operations::{ArgumentSpec, OperationSpec};
 
 /// The key of the list.
 pub(crate) const EXPECT: &str = "expect";

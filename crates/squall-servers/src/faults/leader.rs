@@ -96,7 +96,7 @@ impl LeaderTracker {
     pub(crate) async fn find_initial_leader(&self, connector: &Connector) -> usize {
         let (setting, begun) = (&connector.config, Instant::now());
         let is_command = setting.file.leader.is_some();
-        let limit = if is_command { setting.timeout("init_timeout_ms") } else { TIMEOUT_MIN };
+        let limit = if is_command { setting.init_timeout() } else { TIMEOUT_MIN };
         let count = self.find_leader(connector, limit).await;
         let mut state = self.state();
         state.baseline_search_time = if is_command { begun.elapsed() } else { Duration::ZERO };
@@ -137,7 +137,7 @@ impl LeaderTracker {
         let (plan, begun) = (&connector.config.plan, Instant::now());
         let events = plan.events.iter().filter(|event| plan.targets_leader(event));
         let limit = TIMEOUT_MIN.max(self.state().baseline_search_time * TIMEOUT_FACTOR);
-        let reseeds = plan.reseeds();
+        let reseeds = &plan.knobs.servers.reseeds;
         for due in events.filter_map(|it| Some(begun + Duration::from_micros(it.at_us?))) {
             let start = due.checked_sub(limit + 2 * SEARCH_INTERVAL).unwrap_or(begun);
             // Runs that branch at a reseed must not differ before it.

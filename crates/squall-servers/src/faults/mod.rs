@@ -221,12 +221,7 @@ impl Nemesis {
             let failure =
                 match connector.prepare_launch(script, (machine, node), &config.command_log()) {
                     Ok(launch) => {
-                        match timeout(
-                            config.timeout("init_timeout_ms"),
-                            machines.run(machine, launch),
-                        )
-                        .await
-                        {
+                        match timeout(config.init_timeout(), machines.run(machine, launch)).await {
                             Ok(result) => {
                                 result.err().map(|status| format!("failed with {status}"))
                             }

@@ -8,7 +8,7 @@ use squall_clients::{
 };
 use squall_config::{Entry, Error};
 use squall_terminal::suggestions::unknown_name_message;
-use squall_workload::operations::{OPERATIONS, OperationSpec};
+use squall_world::operations::{OPERATIONS, OperationSpec};
 
 use super::{DRIVERS, Overrides, Script, TEMPLATE};
 

@@ -3,10 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use squall_config::{Entry, Error};
-use squall_machines::{Backend, ComposeFile, Environment, ImageSources};
+use squall_machines::{ComposeFile, Environment, ImageSources, check_backend};
 use squall_terminal::exit::{Cause, Failure};
 use squall_world::Plan;
-use squall_world::real::IMAGES_KNOB;
+use squall_world::knobs::Backend;
 
 use super::drivers::service_names;
 use super::other_formats::suggest_settings;
@@ -71,11 +71,11 @@ impl ClusterFile {
         plan: Option<&Plan>,
     ) -> Result<(), Failure> {
         let Some(compose) = &self.compose else { return Ok(()) };
-        let recorded = plan.and_then(|plan| plan.knobs.get(IMAGES_KNOB)).cloned();
+        let recorded = plan.map(|plan| plan.knobs.servers.images.clone());
 
         let mut sources = ImageSources::default();
         sources.cache.clone_from(&environment.image_cache);
-        sources.recorded = serde_json::from_value(recorded.into()).unwrap_or_default();
+        sources.recorded = recorded.unwrap_or_default();
         sources.archives = self.list_archives().map_err(|error| invalid(&self.path, &error))?;
         self.services =
             compose.simulate_in(&self.directory(), &sources, environment).map_err(not_simulated)?;
@@ -109,7 +109,7 @@ impl ClusterFile {
 }
 
 fn read_with_docker(path: &Path, root: &Entry, drivers: &[String]) -> Result<ComposeFile, Failure> {
-    Backend::Compose.check().map_err(|it| {
+    check_backend(Backend::Compose).map_err(|it| {
         let name = display_path(path);
         Failure::environment(format!("{name} needs Docker: {}; try: {}", it.why, it.remedy))
     })?;

@@ -16,11 +16,12 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use squall_config::{Entry, Error};
-use squall_machines::{Backend, ComposeFile, Environment, Machine, SimulatedService};
+use squall_machines::{ComposeFile, Environment, Machine, SimulatedService, check_backend};
 use squall_terminal::exit::Failure;
 use squall_terminal::files::text_reader;
-use squall_workload::operations::{OPERATIONS, OperationSpec};
 use squall_world::Plan;
+use squall_world::knobs::Backend;
+use squall_world::operations::{OPERATIONS, OperationSpec};
 
 pub(crate) use self::client::{BROWSER, ClientChoice};
 pub(crate) use self::commands::FaultCommand;
@@ -51,8 +52,8 @@ const COMMON_KEYS: &[&str] = &[
     TEMPLATE,
     "driver_timeout",
     "antithesis_dir",
-    squall_world::real::STORM_LIMIT_KNOB,
-    squall_world::real::FAIL_ON_ERRORS_KNOB,
+    "storm_limit",
+    "fail_on_errors",
 ];
 
 /// The flags that take precedence over the file.
@@ -175,11 +176,8 @@ impl ClusterFile {
         environment: &Environment,
         plan: Option<&Plan>,
     ) -> Result<Self, Failure> {
-        let mut environment = environment.clone();
-        environment.has_legacy_compose =
-            plan.is_some_and(|plan| !plan.knobs.contains_key(crate::REVISION_KNOB));
-        let mut file = Self::read_with(path, overrides, Some(&environment))?;
-        file.prepare_services(&environment, plan).map(|()| file)
+        let mut file = Self::read_with(path, overrides, Some(environment))?;
+        file.prepare_services(environment, plan).map(|()| file)
     }
 
     fn read_with(
@@ -396,7 +394,7 @@ impl ClusterFile {
                 return Err(Failure::usage(text));
             }
             (Some(Backend::Proxies), false) => String::new(),
-            (_, false) => match Backend::Namespaces.check() {
+            (_, false) => match check_backend(Backend::Namespaces) {
                 Ok(()) => return Ok(Backend::Namespaces),
                 Err(it) => format!("namespaces are unavailable: {}; try: {}", it.why, it.remedy),
             },

@@ -3,7 +3,7 @@
 use squall_config::{Entry, Error};
 use squall_terminal::suggestions::unknown_name_message;
 use squall_workload::CRASH;
-use squall_workload::operations::{
+use squall_world::operations::{
     ArgumentSpec, MESSAGE_FIELDS, OPERATIONS, OperationSpec, RESULT_KEY, check_name,
 };
 

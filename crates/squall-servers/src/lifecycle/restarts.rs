@@ -166,7 +166,7 @@ impl Connector {
     fn crash_loop_time(&self) -> Duration {
         let least =
             if self.machines.simulation().is_some() { RECOVERY_TIME_MAX } else { Duration::ZERO };
-        self.config.timeout("init_timeout_ms").max(least)
+        self.config.init_timeout().max(least)
     }
 
     /// Schedules a restart. Returns `false` if the runtime must handle the exit instead.

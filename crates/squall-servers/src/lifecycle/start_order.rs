@@ -96,7 +96,7 @@ impl StartOrder {
     /// Describes a condition that has failed, and gives the log that explains it.
     pub(crate) fn is_complete(&self, finished: &BTreeSet<usize>) -> Result<bool, (Error, PathBuf)> {
         let Connector { config, machines, .. } = &self.connector;
-        let limit = Duration::from_millis(config.plan.number_knob("init_timeout_ms").unwrap_or(0));
+        let limit = Duration::from_millis(config.plan.knobs.clients.init_timeout_ms.unwrap_or(0));
 
         let open = Vec::from_iter(self.goals.iter().filter(|goal| !self.is_met(**goal, finished)));
         for &&(index, condition) in &open {

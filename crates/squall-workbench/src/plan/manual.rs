@@ -2,15 +2,11 @@
 //!
 //! The actions are stored in the plan's knobs, with times relative to the start of the main phase.
 
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
-pub(crate) use squall_workload::manual::ASKS;
+use squall_world::knobs::{ClientKnobs, LoadChange, ManualRequest};
 use squall_world::{OpsPlan, Plan};
 
 use super::workloads::{Request, descriptor};
 
-pub(crate) const LOADS_KNOB: &str = "loads";
-pub(crate) const FINISH_KNOB: &str = "finish_us";
 /// The function of a manual request that stands for the workload's own request in a slot, whose
 /// number is the first argument. The second, if there is one, is the number of the worker that
 /// sends it. Otherwise any idle worker of the node does.
@@ -26,32 +22,6 @@ pub(crate) struct SlotRequest {
     pub(crate) is_read_back: bool,
 }
 
-/// A manual request.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct ManualRequest {
-    /// The time in µs since the start of the main phase.
-    pub at_us: u64,
-    /// The node that receives the request.
-    pub node: String,
-    /// The function to call; see [`manual_functions`](crate::manual_functions).
-    pub f: String,
-    /// The arguments. Any that are not valid JSON are treated as strings.
-    #[serde(default)]
-    pub args: Vec<String>,
-}
-
-/// A change in the request rate.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(deny_unknown_fields)]
-pub struct LoadChange {
-    /// The time in µs since the start of the main phase.
-    pub at_us: u64,
-    /// The new upper bound for the uniformly distributed gap between operations, in ns. 0 stops the
-    /// load.
-    pub gap_max_ns: u64,
-}
-
 /// All manual actions in a run, other than faults and message edits.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ManualActions {
@@ -65,54 +35,33 @@ pub struct ManualActions {
 }
 
 impl ManualActions {
-    /// Reads the manual actions from the knobs of a plan.
-    ///
-    /// # Errors
-    /// Fails if one of the knobs is malformed.
-    pub fn from_plan(plan: &Plan) -> Result<Self, String> {
-        fn read_knob<T: for<'d> Deserialize<'d>>(
-            plan: &Plan,
-            knob: &str,
-        ) -> Result<Option<T>, String> {
-            let value = plan.knobs.get(knob).cloned();
-            let read = value.map(serde_json::from_value).transpose();
-            read.map_err(|error| format!("invalid knob {knob} in the plan: {error}"))
-        }
-        Ok(Self {
-            asks: read_knob(plan, ASKS)?,
-            loads: read_knob(plan, LOADS_KNOB)?.unwrap_or_default(),
-            finish_us: read_knob(plan, FINISH_KNOB)?,
-        })
+    /// Returns a copy of the manual actions in the knobs of a plan.
+    #[must_use]
+    pub fn from_plan(plan: &Plan) -> Self {
+        let ClientKnobs { asks, loads, finish_us, .. } = &plan.knobs.clients;
+        Self { asks: asks.clone(), loads: loads.clone(), finish_us: *finish_us }
     }
 
     /// Writes the manual actions to the knobs of a plan.
     pub fn write_to(&self, plan: &mut Plan) {
-        let Self { asks: requests, loads, finish_us } = self;
-        let all = [
-            (ASKS, requests.as_ref().map(|requests| serde_json::json!(requests))),
-            (LOADS_KNOB, (!loads.is_empty()).then(|| serde_json::json!(loads))),
-            (FINISH_KNOB, finish_us.map(Value::from)),
-        ];
-        for (knob, value) in all {
-            plan.knobs.remove(knob);
-            plan.knobs.extend(value.map(|value| (knob.to_owned(), value)));
-        }
+        let clients = &mut plan.knobs.clients;
+        clients.asks.clone_from(&self.asks);
+        clients.loads.clone_from(&self.loads);
+        clients.finish_us = self.finish_us;
     }
+}
 
-    /// Checks that every manual request is valid for the plan's nodes and workload.
-    pub(crate) fn validate(&self, plan: &Plan) -> Result<(), String> {
-        for ManualRequest { node, f, args, .. } in self.asks.iter().flatten() {
-            if !plan.nodes.contains(node) {
-                return Err(format!("invalid knob {ASKS} in the plan: unknown node {node}"));
-            }
-            if parse_slot(f, args).is_some() {
-                continue;
-            }
-            parse_request(&plan.workload, f, args)
-                .map_err(|why| format!("invalid knob {ASKS} in the plan: {why}"))?;
+/// Checks that every manual request is valid for the plan's nodes and workload.
+pub(crate) fn check_manual_requests(plan: &Plan) -> Result<(), String> {
+    for ManualRequest { node, f, args, .. } in plan.knobs.clients.asks.iter().flatten() {
+        if !plan.nodes.contains(node) {
+            return Err(format!("unknown node {node}"));
         }
-        Ok(())
+        if parse_slot(f, args).is_none() {
+            parse_request(&plan.workload, f, args)?;
+        }
     }
+    Ok(())
 }
 
 /// Returns the functions of `workload` that can be called manually, each with its argument names.

@@ -3,7 +3,6 @@
 pub(crate) mod asserts;
 mod exemptions;
 pub(crate) mod generate;
-pub(crate) mod knobs;
 pub(crate) mod manual;
 pub mod nodes;
 #[doc(hidden)]

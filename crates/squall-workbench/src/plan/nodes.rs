@@ -1,8 +1,8 @@
 //! The built-in nodes of all workloads.
 
 use squall_workloads::DESCRIPTORS;
+use squall_world::knobs::Knobs;
 
-use super::knobs::Knobs;
 use super::workloads::descriptor;
 
 pub use squall_workload::{BuiltInNode, NodeSetup, Rule, ServeError, kv};
@@ -62,7 +62,7 @@ pub fn rules() -> impl Iterator<Item = (&'static str, &'static str, &'static Rul
 /// passing `--retries` implies that they do.
 pub(crate) fn deduplicates_requests(workload: &str, knobs: &Knobs) -> bool {
     let known = descriptor(workload).map_or(&[][..], |it| it.deduplicating);
-    knobs.built_in_node.as_deref().is_none_or(|name| known.contains(&name))
+    knobs.nodes.built_in.as_deref().is_none_or(|name| known.contains(&name))
 }
 
 /// Returns whether the clients of a built-in node wait for f + 1 matching replies.

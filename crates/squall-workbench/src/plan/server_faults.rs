@@ -1,12 +1,12 @@
 //! The faults of real servers: their names, and the plan events that they stand for.
 
-use serde_json::{Map, Value, json};
+use serde_json::{Map, json};
 use squall_collections::sort;
 use squall_node::Random;
 use squall_terminal::exit::Failure;
 use squall_terminal::suggestions::unknown_name_message;
 use squall_world::faults::{self, Family, Fault, OnServers, Property};
-use squall_world::real::{COMMAND_FAULT, LEADER_FAULTS_KNOB};
+use squall_world::real::COMMAND_FAULT;
 use squall_world::{EventPlan, Plan};
 
 pub use super::exemptions::Exemptions;
@@ -158,8 +158,7 @@ pub fn with_events(mut plan: Plan, mut events: Vec<(EventPlan, bool)>) -> Plan {
 
 /// Marks the events with these ids as aimed at the leader.
 pub(crate) fn set_leader_faults(plan: &mut Plan, ids: &[u64]) {
-    plan.knobs.remove(LEADER_FAULTS_KNOB);
-    plan.knobs.extend((!ids.is_empty()).then(|| (LEADER_FAULTS_KNOB.to_owned(), Value::from(ids))));
+    plan.knobs.servers.leader_faults = ids.to_vec();
 }
 
 /// Looks up a built-in fault that servers support. `power` is a `kill`.

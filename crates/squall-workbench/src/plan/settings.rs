@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
-use serde_json::Value;
 use squall_check::statistics::Target;
+use squall_collections::SortedSet;
+use squall_world::Shape;
 use squall_world::faults::Fault;
-use squall_world::{BYZANTINE, Shape};
+use squall_world::knobs::Knobs;
 
 use crate::plan::asserts::Assertion;
-use crate::plan::knobs::MATCHING_REPLIES;
 use crate::plan::nodes::{self, BuiltInNode};
 use crate::plan::workloads::{self, Workload};
 use squall_workload::topology::{TOPOLOGIES, Topology};
@@ -48,8 +48,10 @@ pub struct Settings {
     pub availability: Target,
     /// Assertions about the run's metrics.
     pub asserts: Vec<Assertion>,
-    /// Knobs that only this workload reads; see [`Workload::options`].
-    pub options: Vec<(&'static str, Value)>,
+    /// Further knobs for the plan, such as the [`Workload::options`].
+    pub knobs: Knobs,
+    /// The settings that the user has chosen, and that a hunt therefore does not vary.
+    pub fixed: SortedSet<Setting>,
     /// Whether a read of null means that the key was never written. Otherwise such a read carries
     /// no information.
     pub nil_read_is_initial: bool,
@@ -68,6 +70,27 @@ pub struct Settings {
     pub node_cwd: Option<PathBuf>,
 }
 
+/// A setting that a hunt varies, unless the user has chosen its value.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Setting {
+    /// The number of nodes, and their names.
+    Nodes,
+    /// The number of clients.
+    Concurrency,
+    /// The rate of operations.
+    Rate,
+    /// The length of the main phase.
+    TimeLimit,
+    /// The recovery time.
+    Recovery,
+    /// The mean latency, and its distribution.
+    Latency,
+    /// The kinds of fault.
+    Faults,
+    /// The time between faults.
+    FaultInterval,
+}
+
 /// The implementation of a node.
 #[derive(Clone, Debug)]
 pub enum NodeChoice {
@@ -82,8 +105,16 @@ pub enum NodeChoice {
 
 impl Settings {
     /// Returns whether every kill is a power loss, even for programs.
-    pub(crate) fn loses_power(&self) -> bool {
-        self.options.iter().any(|(name, _)| *name == super::server_faults::POWER)
+    pub(crate) const fn loses_power(&self) -> bool {
+        self.knobs.nodes.power
+    }
+
+    /// Returns whether a hunt must leave a setting as it is.
+    #[must_use]
+    pub fn is_fixed(&self, setting: Setting) -> bool {
+        // The number of clients only makes sense for one cluster size.
+        self.fixed.contains(&setting)
+            || setting == Setting::Nodes && self.fixed.contains(&Setting::Concurrency)
     }
 
     /// Selects the default schedule: faults of varying length, separated by calm periods.
@@ -120,7 +151,8 @@ impl Settings {
             concurrency: workload.concurrency_per_node * 5,
             availability: Target::None,
             asserts: Vec::new(),
-            options: Vec::new(),
+            knobs: Knobs::default(),
+            fixed: SortedSet::new(),
             nil_read_is_initial: true,
             init_timeout_ms: 10_000,
             rpc_timeout_ms: None,
@@ -144,7 +176,7 @@ impl Settings {
         }
         if count > 0 {
             self.concurrency += self.concurrency.div_ceil(before as u64) * count as u64;
-            self.options.push((BYZANTINE, count.into()));
+            self.knobs.nodes.byzantine = count as u64;
         }
         self
     }
@@ -167,7 +199,7 @@ impl Settings {
         let usual = self.workload.timeout_ms.map_or(5_000, |timeout| timeout(self.latency_ms));
         let is_replicated =
             |node: &BuiltInNode| nodes::requires_matching_replies(node.workload, node.name);
-        let has_matching = self.options.iter().any(|(name, _)| *name == MATCHING_REPLIES)
+        let has_matching = self.knobs.clients.matching_replies.is_some()
             || matches!(self.node, NodeChoice::Embedded(node) if is_replicated(node));
         // Such a client waits out a view change, instead of trying another node.
         self.rpc_timeout_ms.unwrap_or(if has_matching { usual.saturating_mul(4) } else { usual })

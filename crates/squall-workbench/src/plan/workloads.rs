@@ -7,8 +7,6 @@ use squall_collections::SortedMap;
 use squall_workload::servers::Servers;
 use squall_world::Plan;
 
-use super::knobs::Knobs;
-
 pub use squall_workload::{
     CheckerInput, Consistency, Descriptor, Function, Machine, Request, Starter, Turn, Workload,
 };
@@ -78,6 +76,7 @@ pub(crate) fn server_names(plan: &Plan) -> &'static [String] {
 
 /// Returns whether a plan's nodes recover and receive final requests.
 pub(crate) fn has_final_phase(plan: &Plan) -> bool {
-    let knobs = Knobs::of(plan);
-    !knobs.safety_only && (knobs.progress || find(&plan.workload).is_some_and(|it| it.has_final))
+    let knobs = &plan.knobs;
+    !knobs.clients.safety_only
+        && (knobs.clients.progress || find(&plan.workload).is_some_and(|it| it.has_final))
 }

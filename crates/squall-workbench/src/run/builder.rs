@@ -11,7 +11,6 @@ use super::clients::{Clients, PanickingClients};
 use super::services::{SERVICES, Service};
 use super::shim;
 use crate::plan::RunError;
-use crate::plan::knobs::{Knobs, has_program};
 use crate::plan::nodes::{self, BuiltInNode, NodeSetup};
 use crate::plan::validation::check_plan;
 use crate::plan::workloads::{server_names, workload_servers};
@@ -35,7 +34,7 @@ pub(super) fn actor_roles(plan: &Plan) -> Vec<(&str, Role)> {
 
 /// Returns the services available in a run.
 fn available_services(plan: &Plan) -> impl Iterator<Item = &'static Service> {
-    let has_program = has_program(plan);
+    let has_program = plan.has_program();
     SERVICES.iter().filter(move |service| has_program || !service.is_local)
 }
 
@@ -74,7 +73,7 @@ impl WorldBuilder {
             members: nodes[..Twins::from_plan(plan).identity_count()].into(),
             rules: driver_rules(plan)?,
             // If there are external programs, the arguments are meant for them.
-            args: if has_program(plan) { Vec::new() } else { Knobs::of(plan).args },
+            args: if plan.has_program() { Vec::new() } else { plan.knobs.nodes.args.clone() },
         };
         for (at, service) in available_services(plan).enumerate() {
             let me = actor(plan.nodes.len() + at);
@@ -143,8 +142,8 @@ impl WorldBuilder {
 
 /// Returns the built-in node that a plan selects.
 fn find_built_in_node(plan: &Plan) -> Result<&'static BuiltInNode, RunError> {
-    let Knobs { built_in_node: name, own_node, .. } = Knobs::of(plan);
-    if own_node {
+    let name = &plan.knobs.nodes.built_in;
+    if plan.knobs.nodes.own_node {
         let why = "the plan tests a Rust node, which only its own test has: run it with \
                    squall_workbench::Trial";
         return Err(RunError::Plan(why.to_owned()));

@@ -4,7 +4,6 @@ use squall_collections::SortedMap;
 use squall_history::{Event, History, JsonReader, Kind, Name, Process, Value, to_name};
 use squall_world::{End, HistoryRecord, Plan, RecordKind, Report, Stage, faults};
 
-use crate::plan::knobs::SAFETY_ONLY_KNOB;
 use crate::run::clients::convergence;
 use crate::run::errors;
 
@@ -49,7 +48,7 @@ pub(crate) fn build_history(plan: &Plan, recorded: &[HistoryRecord], end: &End) 
     if plan.has_servers() {
         convergence::keep_last_round_final(&mut history);
     }
-    if *end != End::Done || plan.knobs.get(SAFETY_ONLY_KNOB) == Some(&true.into()) {
+    if *end != End::Done || plan.knobs.clients.safety_only {
         history.mark_interrupted();
     }
     history

@@ -17,7 +17,6 @@ use squall_world::{Bounds, ClockKind, Plan, ProbeResult, ProcessPool, Report, Wo
 use super::builder::WorldBuilder;
 use super::programs::{NodeRecords, add_pooled_nodes};
 use super::sandbox::{self, TempDir};
-use crate::plan::knobs::has_program;
 
 /// With the value 0, every incarnation is a new process.
 const LAUNCHERS_VARIABLE: &str = "SQUALL_LAUNCHERS";
@@ -127,7 +126,7 @@ pub(super) fn try_drive<T>(
     drive: impl FnOnce(World) -> (Report, T),
 ) -> Option<(Report, T)> {
     let shared = current()?;
-    let is_suitable = plan.clock == ClockKind::Virtual && has_program(plan) && !plan.has_servers();
+    let is_suitable = plan.clock == ClockKind::Virtual && plan.has_program() && !plan.has_servers();
     if !is_suitable || shared.excess_reruns.load(Relaxed) >= EXCESS_RERUNS_MAX {
         return None;
     }

@@ -29,7 +29,6 @@ use squall_world::{Bounds, ClockKind, Plan, Report, World};
 
 use self::builder::{WorldBuilder, actor_roles};
 use crate::plan::RunError;
-use crate::plan::knobs::has_program;
 
 /// Builds the World of a plan in virtual time.
 ///
@@ -50,7 +49,7 @@ fn build_with(
     }
     let mut build = WorldBuilder::new(plan, bounds)?;
     build.own_node = own_node;
-    if has_program(plan) {
+    if plan.has_program() {
         sandbox::attach_program_nodes(build, plan, &[], None)
     } else {
         build.build_with_built_in_nodes()

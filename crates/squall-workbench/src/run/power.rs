@@ -15,7 +15,6 @@ use squall_world::{
 use super::shim::{LaunchMode, course_hooks};
 use super::sync_log::{self, PowerLoss};
 use crate::plan::RunError;
-use crate::plan::knobs::Knobs;
 
 /// Follows the changes to a data directory, and discards the unsynced ones if it is passed `true`.
 pub type ProgramDisk = Box<dyn FnMut(bool) -> io::Result<()>>;
@@ -67,15 +66,15 @@ struct HostWithDisk {
 
 /// Makes a program report its syncs, if the plan asks for that.
 pub(super) fn report_syncs(spec: &mut ProcessSpec, plan: &Plan) -> Result<(), RunError> {
-    let knobs = Knobs::of(plan);
+    let knobs = &plan.knobs;
     let environment = |error: io::Error| RunError::Environment(error.to_string());
-    if knobs.sync_log {
+    if knobs.nodes.sync_log {
         let log = path::absolute(sync_log::log_path(&spec.data)).map_err(environment)?;
         spec.env.push((sync_log::VARIABLE.into(), log.into()));
         course_hooks::add_to_script(spec).map_err(environment)?;
-    } else if knobs.power && LaunchMode::from_plan(plan) == LaunchMode::Layer {
+    } else if knobs.nodes.power && LaunchMode::from_plan(plan) == LaunchMode::Layer {
         spec.env.push(("SQUALL_POWER".into(), "1".into()));
-    } else if knobs.power {
+    } else if knobs.nodes.power {
         let why = "the knob power needs the knobs shim and layer, or sync_log";
         return Err(RunError::Plan(why.to_owned()));
     }
@@ -89,18 +88,18 @@ pub(super) fn add_disk(
     actor: ActorId,
     data: &Path,
 ) -> Result<Box<dyn Host>, RunError> {
-    let knobs = Knobs::of(plan);
+    let knobs = &plan.knobs;
     let environment = |error: io::Error| RunError::Environment(error.to_string());
-    if knobs.sync_log {
+    if knobs.nodes.sync_log {
         // The runs of a pool share their directory.
         sync_log::clear(data).map_err(environment)?;
     }
-    if !knobs.power {
+    if !knobs.nodes.power {
         return Ok(inner);
     }
 
     let missing = || RunError::Environment("power loss needs the squall binary".to_owned());
-    let disk = match knobs.sync_log {
+    let disk = match knobs.nodes.sync_log {
         true => Disk::Logged(data.to_owned()),
         false => Disk::Layer(DISK_FACTORY.get().ok_or_else(missing)?(data).map_err(environment)?),
     };

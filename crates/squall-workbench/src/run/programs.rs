@@ -18,7 +18,6 @@ use super::recorded::{ListenerFactory, RecordedHost};
 use super::shim::{self, LaunchMode};
 use super::tee_log::TeeLog;
 use crate::plan::RunError;
-use crate::plan::knobs::Knobs;
 
 /// The environment for the processes of a run.
 #[derive(Debug)]
@@ -128,7 +127,7 @@ pub(crate) fn add_program_nodes(
             host = host.with_input_log(create_record(&inputs.join(format!("{name}.jsonl")))?);
         }
         if plan.clock == ClockKind::Virtual {
-            host = host.with_turn_protocol(!Knobs::of(plan).vouched);
+            host = host.with_turn_protocol(!plan.knobs.nodes.vouched);
         }
         if let Some(resource) = &process_context.kept {
             host = host.with_keep_alive(Arc::clone(resource));
@@ -205,15 +204,16 @@ pub(super) fn process_spec_with_env(
     data: &Path,
     env: &[(OsString, OsString)],
 ) -> Result<Option<ProcessSpec>, RunError> {
-    let knobs = Knobs::of(plan);
+    let knobs = &plan.knobs;
     let Some(program) = knobs.program(name) else { return Ok(None) };
     let own = [timer_service_env_var(), ("SQUALL_ASSERTIONS".into(), "1".into())];
     let hunt = knobs.hunt.then(|| (HUNT_VARIABLE.into(), "1".into()));
-    let hash_seed = knobs.hash_seed.map(|seed| ("PYTHONHASHSEED".into(), seed.to_string().into()));
+    let hash_seed =
+        knobs.nodes.hash_seed.map(|seed| ("PYTHONHASHSEED".into(), seed.to_string().into()));
     let spec = ProcessSpec {
         program: program.into(),
-        args: knobs.args.iter().map(Into::into).collect(),
-        directory: knobs.node_cwd.clone(),
+        args: knobs.nodes.args.iter().map(Into::into).collect(),
+        directory: knobs.nodes.node_cwd.clone(),
         data: data.join(name),
         seed: plan.seed,
         env: env.iter().cloned().chain(own).chain(hunt).chain(hash_seed).collect(),

@@ -20,7 +20,6 @@ use super::programs::process_spec_with_env;
 use super::shim::{self, recorder};
 use super::{sandbox, trace_header};
 use crate::plan::RunError;
-use crate::plan::knobs::Knobs;
 
 /// Returns the listener for a new incarnation of a node, given its data directory.
 pub type ListenerFactory = Rc<dyn Fn(&str, &Path) -> Box<dyn TurnListener>>;
@@ -58,10 +57,10 @@ pub fn recorded_process_spec(
 
 /// The user's code is in the directory of the program, or of the script that it interprets.
 fn settings(plan: &Plan, prints: &Value) -> (OsString, OsString) {
-    let knobs = Knobs::of(plan);
+    let knobs = &plan.knobs;
     let cwd = std::env::current_dir()
         .unwrap_or_default()
-        .join(knobs.node_cwd.clone().unwrap_or_default());
+        .join(knobs.nodes.node_cwd.clone().unwrap_or_default());
     let program = plan
         .nodes
         .iter()
@@ -70,7 +69,7 @@ fn settings(plan: &Plan, prints: &Value) -> (OsString, OsString) {
         .unwrap_or_default();
 
     let root = if shim::is_interpreter(&program) {
-        let script = knobs.args.iter().map(|it| cwd.join(it)).find(|it| it.is_file());
+        let script = knobs.nodes.args.iter().map(|it| cwd.join(it)).find(|it| it.is_file());
         script.as_deref().and_then(Path::parent).map_or(cwd, Path::to_owned)
     } else if program.is_dir() {
         program

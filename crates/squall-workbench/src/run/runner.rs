@@ -11,7 +11,6 @@ use squall_node::Launcher;
 use squall_world::{Bounds, Plan, ProcessPool, World};
 
 use crate::plan::RunError;
-use crate::plan::knobs::has_program;
 use crate::run::builder::WorldBuilder;
 use crate::run::launchers;
 use crate::run::programs::add_pooled_nodes;
@@ -47,7 +46,7 @@ impl Runner {
         bounds: Bounds,
         drive: impl Fn(World) -> T,
     ) -> Result<T, RunError> {
-        if has_program(plan) {
+        if plan.has_program() {
             let mut slot = self.pool.borrow_mut();
             let (pool, dir) = match &mut *slot {
                 Some(pool) => pool,

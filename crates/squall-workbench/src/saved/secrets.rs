@@ -4,16 +4,12 @@ use std::borrow::Cow;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use serde_json::Value;
+use serde::Serialize;
+use serde::de::DeserializeOwned;
 use squall_terminal::secrets::{self, Masker, MissingSecrets};
 use squall_world::Plan;
-use squall_world::real::CLUSTER;
+use squall_world::knobs::{Knobs, NodeKnobs};
 
-const ARGUMENTS_KNOB: &str = "args";
-/// The knobs with text of the user's. The others have squall's own words, numbers and paths, apart
-/// from `environment`, which withholds its values itself.
-const TEXT_KNOBS: [&str; 5] =
-    [ARGUMENTS_KNOB, "asks", "chosen_requests", "ignored_assertions", "operations"];
 /// The directories that programs write to, or that squall fills while they run.
 const STREAM_DIRS: [&str; 2] = ["node-logs", "node-inputs"];
 
@@ -29,19 +25,30 @@ pub(super) struct LogGuard(pub(super) PathBuf);
 pub fn plan_without_secrets(plan: &Plan) -> String {
     register_inputs(plan);
 
-    let mut shared = Cow::Borrowed(plan);
-    for name in TEXT_KNOBS {
-        let Some(knob) = plan.knobs.get(name) else { continue };
-        let withheld = match knob.as_array().filter(|_| name == ARGUMENTS_KNOB) {
-            Some(arguments) => arguments.iter().map(withhold_argument).collect(),
-            None => serde_json::from_str(&Masker::with_references().json(&knob.to_string()))
-                .expect("masked JSON is JSON"),
-        };
-        if withheld != *knob {
-            shared.to_mut().knobs.insert(name.to_owned(), withheld);
-        }
-    }
+    let mut shared = plan.clone();
+    let arguments = &mut shared.knobs.nodes.args;
+    *arguments = arguments.iter().map(|argument| withhold_argument(argument)).collect();
+    rewrite_user_text(&mut shared.knobs, &mut |json| {
+        Masker::with_references().json(&json).into_owned()
+    });
     shared.to_json()
+}
+
+/// Rewrites the JSON of the knobs that have text of the user's, apart from the nodes' arguments.
+/// The others have squall's own words, numbers and paths; `environment` withholds its own values.
+fn rewrite_user_text(knobs: &mut Knobs, rewrite: &mut dyn FnMut(String) -> String) {
+    rewrite_json(&mut knobs.clients.asks, rewrite);
+    rewrite_json(&mut knobs.workload.chosen_requests, rewrite);
+    rewrite_json(&mut knobs.checks.ignored_assertions, rewrite);
+    rewrite_json(&mut knobs.workload.operations, rewrite);
+}
+
+fn rewrite_json<T: Serialize + DeserializeOwned>(
+    knob: &mut T,
+    rewrite: &mut dyn FnMut(String) -> String,
+) {
+    let json = rewrite(serde_json::json!(knob).to_string());
+    *knob = serde_json::from_str(&json).expect("only the contents of strings have changed");
 }
 
 /// Replaces the references in a plan with their values, from the environment or from the sources of
@@ -54,45 +61,38 @@ pub fn plan_without_secrets(plan: &Plan) -> String {
 /// Never panics, because the values are escaped.
 pub fn restore_secrets(plan: &mut Plan) -> Result<(), MissingSecrets> {
     let mut missing = MissingSecrets::default();
-    for name in TEXT_KNOBS {
-        let json = plan.knobs.get(name).map(Value::to_string);
-        let Some(json) = json.filter(|json| secrets::has_references(json)) else { continue };
-
+    if secrets::has_references(&serde_json::json!(plan.knobs).to_string()) {
         register_inputs(plan);
-        let restored = serde_json::from_str(&secrets::restore_in_json(&json, &mut missing));
-        plan.knobs.insert(name.to_owned(), restored.expect("restored JSON is JSON"));
+        let mut restore = |json: String| secrets::restore_in_json(&json, &mut missing);
+        rewrite_json(&mut plan.knobs.nodes.args, &mut restore);
+        rewrite_user_text(&mut plan.knobs, &mut restore);
     }
     missing.into_result()
 }
 
 /// Registers the secrets in the sources and the arguments of a plan's programs.
 pub fn register_inputs(plan: &Plan) {
-    let knob = |name: &str| plan.knobs.get(name).unwrap_or(&Value::Null);
-    let arguments = knob(ARGUMENTS_KNOB).as_array().into_iter().flatten();
-    let arguments = Vec::from_iter(arguments.filter_map(Value::as_str).map(str::to_owned));
-
-    let others = knob("bins").as_object().into_iter().flat_map(|programs| programs.values());
-    let paths = [knob("bin"), knob("node_cwd"), &knob(CLUSTER)["file"]].into_iter().chain(others);
-    for path in paths.filter_map(Value::as_str) {
-        secrets::register_project(Path::new(path));
+    let NodeKnobs { bin, bins, args, node_cwd, .. } = &plan.knobs.nodes;
+    let cluster_file = plan.knobs.servers.cluster.as_ref().map(|cluster| &cluster.file);
+    for path in bin.iter().chain(node_cwd).chain(cluster_file).chain(bins.values()) {
+        secrets::register_project(path);
     }
 
     // An interpreter gets its script as an argument.
-    if plan.knobs.contains_key("bin") {
-        let directory = Path::new(knob("node_cwd").as_str().unwrap_or_default());
-        let paths = arguments.iter().map(|argument| directory.join(argument));
+    if bin.is_some() {
+        let directory = node_cwd.clone().unwrap_or_default();
+        let paths = args.iter().map(|argument| directory.join(argument));
         for script in paths.filter(|path| path.is_file()) {
             secrets::register_project(&script);
         }
     }
-    secrets::register_arguments(&arguments);
+    secrets::register_arguments(args);
 }
 
 /// A path stays, even if a password repeats a part of it, since a replay may have to relocate it.
-fn withhold_argument(argument: &Value) -> Value {
-    let is_path = |text: &str| text.starts_with('/') && Path::new(text).exists();
-    let text = argument.as_str().filter(|text| !is_path(text));
-    text.map_or_else(|| argument.clone(), |text| secrets::withhold(text).into())
+fn withhold_argument(argument: &str) -> String {
+    let is_path = argument.starts_with('/') && Path::new(argument).exists();
+    if is_path { argument.to_owned() } else { secrets::withhold(argument).into() }
 }
 
 /// Masks the contents of a file, given its path within a run.

@@ -9,7 +9,6 @@ use squall_node::Launcher;
 use squall_view::MessageKey;
 use squall_world::{Bounds, ClockKind, Edit, MessageSelector, Plan, World};
 
-use crate::plan::knobs::has_program;
 use crate::run::determinism::SharedBuffer;
 use crate::run::runner::Runner;
 use crate::run::trace_header;
@@ -35,13 +34,11 @@ pub fn without_messages(plan: &Plan, messages: &[MessageKey]) -> Plan {
     };
     let mut plan = Plan { expect: None, ..plan.clone() };
     plan.edits.extend(messages.iter().filter(|it| !it.is_copy).map(drop));
-    if let Some(late) = plan.knobs.get_mut("late").and_then(|it| it.as_array_mut()) {
-        for MessageKey { from, to, name, link, .. } in messages.iter().filter(|it| it.is_copy) {
-            late.retain(|it| {
-                let is_same = it["from"] == *from && it["to"] == *to && it["name"] == *name;
-                !(is_same && it["k"] == *link && it["copy"] == true)
-            });
-        }
+    for MessageKey { from, to, name, link, .. } in messages.iter().filter(|it| it.is_copy) {
+        plan.knobs.late.retain(|late| {
+            let is_same = late.from == *from && late.to == *to && late.name == *name;
+            !(is_same && late.k == *link && late.copy)
+        });
     }
     plan
 }
@@ -64,7 +61,7 @@ impl<'a> MessageTester<'a> {
         stop: &'a AtomicBool,
     ) -> Self {
         let starts = (plan.nodes.len() + plan.events.len()) as u64;
-        let affordable = REPLAYS_MAX.min(match has_program(plan) {
+        let affordable = REPLAYS_MAX.min(match plan.has_program() {
             true => PROGRAM_LINES_MAX / (checked.last.1 + starts * START_LINES),
             false => BUILT_IN_LINES_MAX / checked.last.1.max(1),
         });
@@ -86,7 +83,7 @@ impl<'a> MessageTester<'a> {
     /// Returns the trace of the run without its faults, if it has any.
     pub(crate) fn calm_trace(&mut self) -> Option<String> {
         let mut plan = Plan { events: Vec::new(), edits: Vec::new(), ..Plan::clone(self.plan) };
-        plan.knobs.remove("late");
+        plan.knobs.late.clear();
         let plan = Some(Arc::new(plan)).filter(|it| it != self.plan)?;
         let record = |mut world: World| {
             let trace = SharedBuffer::default();

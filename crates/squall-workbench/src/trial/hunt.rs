@@ -10,8 +10,8 @@ use squall_terminal::out::pluralize;
 use super::{Trial, TrialFinding, expect};
 use crate::plan::RunError;
 use crate::plan::generate::Clock;
-use crate::plan::settings::Settings;
-use crate::search::hunt::{DismissalReason, FunctionOutcomes, Hunt, HuntRun, Limits};
+use crate::plan::settings::{Setting, Settings};
+use crate::search::hunt::{Depth, DismissalReason, FunctionOutcomes, Hunt, HuntRun, Limits};
 use crate::verdict::results::RunVerdict;
 
 /// The result of [`Trial::hunt`]. It is displayed as its report.
@@ -53,13 +53,14 @@ impl Trial {
 
     fn try_hunt(&self, runs: u64) -> Result<HuntReport, RunError> {
         let mut settings = self.settings.clone();
-        if !self.fixed.fault_interval {
+        if !self.settings.is_fixed(Setting::FaultInterval) {
             settings.fault_interval_ms = Settings::NO_FAULT_INTERVAL;
         }
         let (node, never) = (Some(self.node.clone()), AtomicBool::new(false));
-        let hunt = Hunt::with_own_node(settings, node, self.fixed, Clock::Virtual, self.hunt_seed)?;
+        let hunt =
+            Hunt::with_own_node(settings, node, Depth::Full, Clock::Virtual, self.hunt_seed)?;
         let mut report = HuntReport {
-            lacks_restarts: !hunt.stores_data() && !self.fixed.faults,
+            lacks_restarts: !hunt.stores_data() && !self.settings.is_fixed(Setting::Faults),
             ..HuntReport::default()
         };
         if let Some(divergence) = self.find_divergence(&Arc::new(hunt.ordinary_plan(0)))? {

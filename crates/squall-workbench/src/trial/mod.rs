@@ -18,14 +18,12 @@ pub use self::finding::TrialFinding;
 pub use self::hunt::HuntReport;
 use crate::plan::RunError;
 use crate::plan::generate::plan;
-use crate::plan::knobs::Knobs;
-use crate::plan::settings::{NodeChoice, Settings};
+use crate::plan::settings::{NodeChoice, Setting, Settings};
 use crate::plan::workloads::{self, WORKLOADS, Workload};
 use crate::run::determinism::{Divergence, compare};
 use crate::run::runner::Runner;
 use crate::run::trace_header;
 use crate::saved::secrets::restore_secrets;
-use crate::search::hunt::FixedSettings;
 use crate::search::minimize::{MinimizeOptions, minimize_with};
 use crate::search::sweep::{Summary, TWICE_EVERY};
 use crate::verdict::check::{CheckedRun, check_run};
@@ -61,8 +59,6 @@ use crate::verdict::results::RunVerdict;
 pub struct Trial {
     settings: Settings,
     node: Launcher,
-    /// The settings that the caller has chosen, which a hunt does not vary.
-    fixed: FixedSettings,
     hunt_seed: u64,
     /// The directory for saved runs, unless it is the default.
     store: Option<PathBuf>,
@@ -101,7 +97,7 @@ impl Trial {
 
     fn from_parts(workload: &'static Workload, node: Launcher) -> Self {
         let settings = Settings::for_short_test(workload, NodeChoice::Own);
-        Self { settings, node, fixed: FixedSettings::default(), hunt_seed: 0, store: None }
+        Self { settings, node, hunt_seed: 0, store: None }
     }
 
     /// Sets the number of nodes, and resets the number of clients to the workload's default.
@@ -109,7 +105,7 @@ impl Trial {
     pub fn nodes(mut self, count: usize) -> Self {
         self.settings.nodes = (0..count).map(|at| format!("n{at}")).collect();
         self.settings.concurrency = self.settings.workload.concurrency_per_node * count as u64;
-        self.fixed.nodes = true;
+        self.settings.fixed.insert(Setting::Nodes);
         self
     }
 
@@ -123,7 +119,8 @@ impl Trial {
         let known = || FAULTS.iter().map(|fault| fault.name).collect::<Vec<_>>();
         let faults = faults::parse_list(names)
             .unwrap_or_else(|name| panic!("unknown fault {name:?}; expected one of {:?}", known()));
-        (self.settings.faults, self.fixed.faults) = (faults, true);
+        self.settings.faults = faults;
+        self.settings.fixed.insert(Setting::Faults);
         self
     }
 
@@ -132,16 +129,25 @@ impl Trial {
     pub fn with(mut self, change: impl FnOnce(&mut Settings)) -> Self {
         let old = self.settings.clone();
         change(&mut self.settings);
-        let (new, fixed) = (&self.settings, &mut self.fixed);
-        fixed.concurrency |= new.concurrency != old.concurrency;
-        fixed.nodes |= new.nodes != old.nodes || fixed.concurrency;
-        fixed.rate |= new.rate_millionths != old.rate_millionths;
-        fixed.time_limit |= new.time_limit_ms != old.time_limit_ms;
-        fixed.recovery |= new.recovery_ms != old.recovery_ms;
-        fixed.latency |= (new.latency_ms, new.dist) != (old.latency_ms, old.dist);
-        fixed.faults |=
-            !new.faults.iter().map(|it| it.name).eq(old.faults.iter().map(|it| it.name));
-        fixed.fault_interval |= new.fault_interval_ms != old.fault_interval_ms;
+
+        let new = &self.settings;
+        let has_same_faults =
+            new.faults.iter().map(|fault| fault.name).eq(old.faults.iter().map(|fault| fault.name));
+        let changes = [
+            (Setting::Concurrency, new.concurrency != old.concurrency),
+            (Setting::Nodes, new.nodes != old.nodes),
+            (Setting::Rate, new.rate_millionths != old.rate_millionths),
+            (Setting::TimeLimit, new.time_limit_ms != old.time_limit_ms),
+            (Setting::Recovery, new.recovery_ms != old.recovery_ms),
+            (Setting::Latency, (new.latency_ms, new.dist) != (old.latency_ms, old.dist)),
+            (Setting::Faults, !has_same_faults),
+            (Setting::FaultInterval, new.fault_interval_ms != old.fault_interval_ms),
+        ];
+        for (setting, is_changed) in changes {
+            if is_changed {
+                self.settings.fixed.insert(setting);
+            }
+        }
         self
     }
 
@@ -235,7 +241,7 @@ impl Trial {
         let (found, expected) = (&plan.workload, self.settings.workload.name);
         if found != expected {
             Err(invalid(format!("the plan is for the workload {found}, not {expected}")))
-        } else if !Knobs::of(&plan).own_node {
+        } else if !plan.knobs.nodes.own_node {
             Err(invalid("the plan is not from a Trial; use squall replay".to_owned()))
         } else {
             Ok(Arc::new(plan))

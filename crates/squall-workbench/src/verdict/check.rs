@@ -9,11 +9,11 @@ use squall_check::text::{Advice, AppliedFault, FaultEffect, RunContext};
 use squall_check::{Anomaly, FaultSpan, Outcome, Verdict, answers, truncation_span};
 use squall_collections::SortedSet;
 use squall_history::{Event, History, Name, Value, trace};
+use squall_world::knobs::Knobs;
 use squall_world::real::{APPLICATION_ERROR, MESSAGE_STORM, NOT_READY};
 use squall_world::{DATA_RACE, End, Finding, Plan, Report};
 
 use crate::plan::asserts::{Assertion, metric_value};
-use crate::plan::knobs::Knobs;
 use crate::plan::nodes;
 use crate::plan::workloads::{self, CheckerInput, Workload};
 use crate::run::clock::describe_real_clock_use;
@@ -266,7 +266,7 @@ pub struct AssertionResult {
 
 /// Checks the plan's assertions against the metrics in `results`.
 fn check_assertions(plan: &Plan, results: &Value) -> Vec<AssertionResult> {
-    let texts = Knobs::of(plan).asserts;
+    let texts = &plan.knobs.checks.asserts;
     let asserts = texts.iter().filter_map(|text| Assertion::parse(text).ok());
     let evaluate = |assertion: Assertion| {
         let (verdict, figure) = match assertion.check(results) {
@@ -361,7 +361,7 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
     let mut findings = run.findings.clone();
     findings.extend(promised.findings);
     let mut decisive = Cow::Borrowed(&findings[..]);
-    if Knobs::of(plan).maelstrom_checks {
+    if plan.knobs.checks.maelstrom_checks {
         maelstrom::excuse_anomalies(plan, &run.history, &mut promised.guarantees);
         decisive.to_mut().retain(|(finding, _)| !maelstrom::is_stricter(finding));
     }
@@ -432,18 +432,18 @@ fn check_workload(workload: &Workload, seen: &CheckerInput<'_>) -> (&'static str
 }
 
 fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> CheckResults {
-    let (history, knobs) = (&run.history, Knobs::of(plan));
+    let (history, knobs) = (&run.history, &plan.knobs);
     let mut faults = run.fault_spans.clone();
     faults.extend(truncation_span(history));
     let mut guarantees = Vec::new();
     let mut others = Vec::new();
     let mut findings = Vec::new();
     let workload = workloads::find(&plan.workload);
-    let has_only_drivers = servers::has_only_drivers(plan, &knobs);
-    if let Some(unchecked) = servers::unchecked_outcome(&knobs) {
+    let has_only_drivers = servers::has_only_drivers(plan, knobs);
+    if let Some(unchecked) = servers::unchecked_outcome(knobs) {
         guarantees.push(unchecked);
     } else if let Some(workload) = workload.filter(|_| has_only_drivers) {
-        guarantees = servers::check_guarantees((plan, &knobs), workload, run);
+        guarantees = servers::check_guarantees((plan, knobs), workload, run);
     } else if let Some(workload) = workload {
         let wants_cores = cores == CounterexampleSearch::Find;
         let seen = CheckerInput { plan, history, faults: &faults, wants_cores };
@@ -457,21 +457,22 @@ fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> Ch
         requests::remove_unseen_anomalies(&requests, &mut outcome);
         let check_responses = response_checker(plan, outcome.verdict);
         guarantees.push((promise, outcome));
-        let options = response_check_options(&knobs, workload, &requests, faults.clone());
+        let options = response_check_options(knobs, workload, &requests, faults.clone());
         let mut outcome = check_responses(&requests, &options);
         requests::explain_refusals(&refused, &mut outcome);
         // A run with manual requests need not cover every request type.
-        let is_by_hand = knobs.asks.is_some();
+        let is_by_hand = knobs.clients.asks.is_some();
         // In a hunt, a crash is reported as the cause, rather than the requests that it left open.
         let is_excused = knobs.hunt && (!is_baseline(plan) || !run.exits.is_empty());
         // The guarantee of `operations` says the same, unless some got no response at all.
-        let is_repeated = !knobs.operations.is_empty() && outcome.verdict != Verdict::Broken;
+        let is_repeated =
+            !knobs.workload.operations.is_empty() && outcome.verdict != Verdict::Broken;
         if !is_excused && !is_repeated && (!is_by_hand || outcome.verdict != Verdict::NotExercised)
         {
             guarantees.push((RESPONSE_GUARANTEE, outcome));
         }
         if plan.has_servers() {
-            guarantees.extend(servers::check_guarantees((plan, &knobs), workload, run));
+            guarantees.extend(servers::check_guarantees((plan, knobs), workload, run));
         } else if !run.has_message_storm() {
             let has_faults = !faults.is_empty();
             findings.extend(refused.iter().flat_map(|it| it.findings(workload, has_faults)));
@@ -481,13 +482,13 @@ fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> Ch
             let live = liveness::check_liveness((plan, workload), history, &faults, &run.outages);
             guarantees.extend(live);
         }
-        if knobs.progress && history.is_complete() {
+        if knobs.clients.progress && history.is_complete() {
             guarantees.push((PROGRESS_GUARANTEE, check_progress(plan, history)));
         }
         others.push(("stats", statistics::check(history, REFUSABLE_FUNCTIONS)));
     }
-    let availability = statistics::availability(history, availability_target(&knobs));
-    if availability_target(&knobs) != Target::None {
+    let availability = statistics::availability(history, availability_target(knobs));
+    if availability_target(knobs) != Target::None {
         guarantees.push(("the system is available", availability.clone()));
     }
     others.push(("availability", availability));
@@ -571,12 +572,11 @@ fn response_check_options(
     requests: &History,
     faults: Vec<FaultSpan>,
 ) -> answers::Options {
-    let chosen = knobs.functions.as_deref().or_else(|| {
-        let node =
-            nodes::NODES.iter().find(|node| Some(node.name) == knobs.built_in_node.as_deref());
-        node.and_then(|node| node.functions).map(|_| "")
-    });
-    let is_called = |f: &str| chosen.is_none_or(|chosen| chosen.split(',').any(|c| c == f));
+    let node = nodes::NODES.iter().find(|node| Some(node.name) == knobs.nodes.built_in.as_deref());
+    let is_called = |f: &str| match &knobs.clients.functions {
+        Some(chosen) => chosen.contains(f),
+        None => node.is_none_or(|node| node.functions.is_none()),
+    };
     let names = workload.functions.iter().map(|function| function.name);
     answers::Options {
         functions: names.filter(|f| is_called(f)).map(Into::into).collect(),
@@ -586,7 +586,7 @@ fn response_check_options(
 }
 
 const fn availability_target(knobs: &Knobs) -> Target {
-    match knobs.availability_ppm {
+    match knobs.checks.availability_ppm {
         None => Target::None,
         Some(1_000_000) => Target::Total,
         Some(ppm) => Target::Millionths(ppm),

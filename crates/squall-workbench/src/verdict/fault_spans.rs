@@ -13,7 +13,6 @@ use squall_world::{
     ClockKind, EventPlan, HistoryRecord, LifecycleTransition, Plan, RecordKind, node_id,
 };
 
-use crate::plan::knobs::Knobs;
 use crate::plan::server_faults::KILL_BETWEEN_WRITES;
 pub use crate::plan::server_faults::POWER;
 use crate::run::clients::Timeouts;
@@ -135,16 +134,15 @@ pub(crate) fn describe_fault(plan: &Plan, event: usize) -> String {
 
 /// Returns the period in which a node may still be starting.
 fn startup_span(plan: &Plan, begin_ns: u64, end_ns: u64) -> FaultSpan {
-    let longest = Timeouts::from_knobs(&Knobs::of(plan)).init.0;
+    let longest = Timeouts::from_knobs(&&plan.knobs).init.0;
     FaultSpan { begin_ns, end_ns: end_ns.min(begin_ns.saturating_add(longest)) }
 }
 
 /// Returns the name by which the user asked for a fault.
 #[must_use]
 pub fn fault_name(plan: &Plan, event: &EventPlan) -> String {
-    let param = |name: &str| {
-        event.words.get(name).filter(|_| plan.has_servers() || plan.knobs.contains_key(POWER))
-    };
+    let param =
+        |name: &str| event.words.get(name).filter(|_| plan.has_servers() || plan.knobs.nodes.power);
     // In a hunt on programs that sync, every kill between writes has a power loss.
     let is_plain_crash =
         event.what == "kill" || event.what == KILL_BETWEEN_WRITES && plan.has_servers();
@@ -183,7 +181,7 @@ pub(crate) fn count_applied_edits(recorded: &[HistoryRecord]) -> u64 {
 /// external programs have none.
 #[must_use]
 pub fn is_fault_inapplicable(plan: &Plan, fault: &str) -> bool {
-    let knobs = Knobs::of(plan);
+    let knobs = &plan.knobs;
     faults::find(fault).is_some_and(Fault::needs_simulated_disk)
         && plan.nodes.iter().all(|node| knobs.is_program(node))
 }

@@ -5,7 +5,6 @@ use squall_check::{FaultSpan, Outcome};
 use squall_history::{History, Operation};
 use squall_world::{HistoryRecord, Plan, RecordKind, node_id};
 
-use crate::plan::knobs::Knobs;
 use crate::plan::workloads::{Machine, Workload};
 use crate::verdict::servers::is_regular_result;
 
@@ -14,7 +13,7 @@ const FAILOVER_GUARANTEE: &str = "the majority makes progress while any one node
 
 /// Returns the faults of a run that disabled exactly one node.
 pub(crate) fn find_outages(plan: &Plan, recorded: &[HistoryRecord]) -> Vec<Outage> {
-    if Knobs::of(plan).failover_ms.is_none() {
+    if plan.knobs.checks.failover_ms.is_none() {
         return Vec::new();
     }
     let faults = recorded.iter().filter_map(|entry| match entry.what {
@@ -42,7 +41,7 @@ pub(crate) fn check_liveness(
     let service = WorkloadClassifier { plan, workload, machine: (workload.machine)(plan) };
     let recovery_ns = plan.phases.recovery_ms.saturating_mul(1_000_000);
     let serves = serving::check_without_faults(history, &service, (faults, recovery_ns));
-    let fails_over = Knobs::of(plan).failover_ms.map(|failover_ms| {
+    let fails_over = plan.knobs.checks.failover_ms.map(|failover_ms| {
         let failover_ns = failover_ms.saturating_mul(1_000_000);
         (
             FAILOVER_GUARANTEE,

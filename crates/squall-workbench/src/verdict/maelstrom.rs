@@ -5,9 +5,6 @@ use squall_history::{History, Value};
 use squall_workloads::maelstrom;
 use squall_world::{Finding, Plan};
 
-/// The knob that restricts a verdict to the checks that Maelstrom has.
-pub const MAELSTROM_CHECKS_KNOB: &str = "maelstrom_checks";
-
 /// The findings that are no failure in Maelstrom: a malformed or second response, an undefined
 /// error code, a message storm and a data race.
 const STRICTER_FINDINGS: &[&str] = &["SQ04", "SQ05", "SQ10", "SQ13", squall_world::DATA_RACE];

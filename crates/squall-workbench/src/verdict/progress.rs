@@ -6,7 +6,6 @@ use squall_workload::CRASH;
 use squall_world::Plan;
 
 use super::requests::is_unanswered;
-use crate::plan::knobs::{Knobs, has_program};
 
 /// The length and the request rate of a hunt's baseline runs.
 pub(crate) const BASELINE_MS: u64 = 10_000;
@@ -18,7 +17,7 @@ pub(crate) fn is_baseline(plan: &Plan) -> bool {
     plan.events.is_empty()
         && plan.phases.main_ms >= BASELINE_MS
         && plan.ops.gap_max_ns >= 2_000_000_000 / BASELINE_RATE
-        && Knobs::of(plan).asks.is_none()
+        && plan.knobs.clients.asks.is_none()
 }
 
 /// Returns whether a node left all its requests unanswered for most of a hunt's baseline run. Even
@@ -27,8 +26,8 @@ pub(crate) fn has_silent_node(plan: &Plan, history: &History) -> bool {
     if !is_baseline(plan) || !plan.edits.is_empty() || plan.has_servers() {
         return false;
     }
-    let knobs = Knobs::of(plan);
-    if !knobs.hunt || knobs.maelstrom_checks {
+    let knobs = &plan.knobs;
+    if !knobs.hunt || knobs.checks.maelstrom_checks {
         return false;
     }
     let operations = history.operations().list;
@@ -50,8 +49,11 @@ pub(crate) fn check_progress(plan: &Plan, history: &History) -> Outcome {
         let count = nodes.and_then(|nodes| nodes.get(name)?.get("answered-count"));
         count.is_some_and(|count| *count != squall_history::Value::uint(0))
     };
-    let knobs = Knobs::of(plan);
-    if knobs.hunt && (knobs.own_node || has_program(plan)) && plan.nodes.iter().any(has_served) {
+    let knobs = &plan.knobs;
+    if knobs.hunt
+        && (knobs.nodes.own_node || plan.has_program())
+        && plan.nodes.iter().any(has_served)
+    {
         outcome.verdict = Verdict::Held;
         outcome.anomalies.clear();
     }

@@ -6,7 +6,6 @@ use squall_history::{Kind, Value};
 use squall_terminal::out::Painter;
 use squall_world::{Counts, End, Finding, Plan};
 
-use crate::plan::knobs::Knobs;
 use crate::verdict::check::{AssertionResult, RESPONSE_GUARANTEE};
 use crate::verdict::perf;
 use crate::verdict::run_record::RunRecord;
@@ -152,12 +151,12 @@ pub(crate) fn build_result_map(parts: &ResultInputs<'_>) -> Value {
         let unmet = parts.run.unmet_goals.iter().map(|text| Value::str(&**text));
         pairs.push(("unmet", unmet.collect()));
     }
-    let knobs = Knobs::of(parts.plan);
-    if let Some(functions) = knobs.functions {
-        pairs.push(("functions", functions.split(',').map(Value::str).collect()));
+    let knobs = &parts.plan.knobs;
+    if let Some(functions) = &knobs.clients.functions {
+        pairs.push(("functions", functions.names().map(Value::str).collect()));
     }
-    if let Some(cluster) = knobs.cluster {
-        pairs.push((NETWORK_KEY, Value::str(cluster.network)));
+    if let Some(cluster) = &knobs.servers.cluster {
+        pairs.push((NETWORK_KEY, Value::str(cluster.network.name())));
     }
     pairs.push(("seed", Value::str(format!("0x{:x}", parts.plan.seed))));
     pairs.push(("hash", Value::str(format!("{:016x}", parts.run.hash))));

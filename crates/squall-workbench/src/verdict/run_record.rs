@@ -25,7 +25,6 @@ use squall_world::{
     Stage, node_id,
 };
 
-use crate::plan::knobs::{Knobs, has_program};
 use crate::run::history::build_history;
 use crate::verdict::check::merge_findings;
 use crate::verdict::fault_spans;
@@ -90,7 +89,7 @@ impl RunRecord {
         // A program that uses its own clock ends the run early, so it is not to blame for the
         // requests that were still pending.
         let has_own_time = report.findings.iter().any(|(_, finding)| finding.code == OWN_TIME);
-        if has_own_time && !Knobs::of(plan).vouched {
+        if has_own_time && !plan.knobs.nodes.vouched {
             report.end = End::Interrupted;
         }
         let in_force = fault_spans::compute_spans(plan, &report.history);
@@ -173,7 +172,7 @@ impl RunRecord {
 /// Returns a run's history with its secrets masked, or `None` if it has none.
 pub(crate) fn mask_history(plan: &Plan, report: &Report) -> Option<Vec<HistoryRecord>> {
     // Built-in nodes have no secrets, and their runs are so short that a search would show.
-    if !has_program(plan) && !plan.has_flag("own_node") {
+    if !plan.has_program() && !plan.knobs.nodes.own_node {
         return None;
     }
 

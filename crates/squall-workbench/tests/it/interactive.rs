@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use serde_json::{Value, json};
-use squall_workbench::{LoadChange, ManualActions, ManualRequest, build};
+use squall_workbench::{ManualActions, build};
+use squall_world::knobs::{LoadChange, ManualRequest};
 use squall_world::{End, EventPlan, Plan, World};
 
 use crate::fixture::{generate_plan, run_and_trace, settings};
@@ -32,7 +33,7 @@ fn absolute_time_ns(world: &World, at_us: u64) -> u64 {
 }
 
 fn edit_manual_actions(plan: &mut Plan, change: impl FnOnce(&mut ManualActions)) {
-    let mut by_hand = ManualActions::from_plan(plan).unwrap();
+    let mut by_hand = ManualActions::from_plan(plan);
     change(&mut by_hand);
     by_hand.write_to(plan);
 }
@@ -117,7 +118,7 @@ fn outcomes_after_edits(edits: &[(&str, u64)]) -> Vec<(u64, String)> {
     let mut plan = interactive_plan("raft");
     plan.network.latency_us = 10_000;
     // Clients send a final request, so the run continues after the cluster has healed.
-    plan.knobs.insert("progress".to_owned(), true.into());
+    plan.knobs.clients.progress = true;
     let is_it = |line: &&Value| {
         line["k"] == "send" && line["a"] == "n0" && line["to"] == "n1" && line["link"] == 0
     };

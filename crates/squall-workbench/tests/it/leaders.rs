@@ -5,8 +5,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use squall_workbench::{
-    Clock, LeaderMessage, RunVerdict, Settings, TrafficSummary, observe_traffic, plan,
-    plan_with_traffic,
+    Clock, LeaderMessage, RunVerdict, Settings, TrafficSummary, observe_traffic, plan, plan_with,
 };
 use squall_world::{EventPlan, Plan};
 
@@ -26,7 +25,7 @@ fn observed_traffic(node: &str) -> TrafficSummary {
 /// Generates plans for `seeds` seeds, and returns those whose first half targets leaders.
 fn leader_fault_plans(settings: &Settings, seeds: u64) -> Vec<Plan> {
     let talk = TrafficSummary { words: Vec::new(), ..observed_traffic("raft") };
-    let plans = (0..seeds).map(|seed| plan_with_traffic(settings, seed, Clock::Virtual, &talk));
+    let plans = (0..seeds).map(|seed| plan_with(settings, seed, Clock::Virtual, &talk));
     plans.filter(|plan| plan.events.iter().any(|event| event.at_us.is_none())).collect()
 }
 
@@ -47,7 +46,7 @@ fn half_of_the_seeds_target_leaders_and_the_rest_keep_their_plans() {
     let mut storms_count = 0;
     for seed in 0..100 {
         let (usual, aimed) =
-            (plan(&settings, seed), plan_with_traffic(&settings, seed, Clock::Virtual, &talk));
+            (plan(&settings, seed), plan_with(&settings, seed, Clock::Virtual, &talk));
         if usual == aimed {
             continue;
         }
@@ -126,7 +125,7 @@ fn slow_network_delays_the_fault() {
     let settings = Settings { latency_ms: 50, ..leader_fault_settings(&["partition"], 3) };
     let leader = Some(LeaderMessage { word: "beat".to_owned(), elected_us: 400_000 });
     let talk = TrafficSummary { words: Vec::new(), leader };
-    let plans = (0..20).map(|seed| plan_with_traffic(&settings, seed, Clock::Virtual, &talk));
+    let plans = (0..20).map(|seed| plan_with(&settings, seed, Clock::Virtual, &talk));
     let events: Vec<_> = plans.flat_map(|plan| plan.events).collect();
     let delays: Vec<_> = events.iter().filter_map(|event| event.after_us).collect();
     assert!(!delays.is_empty() && delays.iter().all(|&us| us >= 100_000), "{delays:?}");

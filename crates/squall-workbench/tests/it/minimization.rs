@@ -142,14 +142,14 @@ fn only_necessary_manual_requests_are_kept() {
         ask(700_000, "n3", "read", &["y"]),
         ask(800_000, "n0", "read", &["x"]),
     ];
-    plan.knobs.insert("asks".to_owned(), asks.to_vec().into());
+    plan.knobs.set("asks", asks.to_vec().into()).unwrap();
     let cut = json!({ "id": 1, "at_us": 500_000, "for_us": 1_000_000, "do": "partition",
                       "groups": [["n0"], ["n1", "n2", "n3", "n4"]] });
     plan.events = vec![serde_json::from_value(cut).expect("a fault")];
     let plan = Arc::new(plan);
     let found = minimize_plan(&plan, &run_and_check(&plan), MinimizeOptions::BRIEF);
     assert_eq!((found.operations.all, found.operations.needed), (5, 3));
-    assert_eq!(found.plan.knobs["asks"], json!([asks[0], asks[2], asks[4]]));
+    assert_eq!(json!(found.plan.knobs.clients.asks), json!([asks[0], asks[2], asks[4]]));
 }
 
 #[test]

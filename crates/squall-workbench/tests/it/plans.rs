@@ -126,8 +126,8 @@ fn names_in_a_plan_must_exist() {
         run(&Arc::new(plan), None).expect_err("the plan names what is not there").to_string()
     };
     assert!(error(|plan| plan.workload = "kafkaesque".to_owned()).contains("kafkaesque"));
-    assert!(error(|plan| drop(plan.knobs.insert("impl".to_owned(), "kv2".into()))).contains("kv2"));
-    let arg = |plan: &mut Plan| drop(plan.knobs.insert("args".to_owned(), vec!["--fast"].into()));
+    assert!(error(|plan| plan.knobs.nodes.built_in = Some("kv2".into())).contains("kv2"));
+    let arg = |plan: &mut Plan| plan.knobs.nodes.args = vec!["--fast".into()];
     assert!(error(arg).contains("--fast"));
 }
 
@@ -136,9 +136,9 @@ fn triggers_cannot_observe_the_internals_of_a_program() {
     let mut plan = (*generate_plan(&settings("echo"), 1)).clone();
     plan.clock = ClockKind::Wall;
     let mut why = |knob: (&str, serde_json::Value), when: serde_json::Value| {
-        plan.knobs.remove("bin");
-        plan.knobs.remove("bins");
-        plan.knobs.insert(knob.0.to_owned(), knob.1);
+        plan.knobs.nodes.bin = None;
+        plan.knobs.nodes.bins.clear();
+        plan.knobs.set(knob.0, knob.1).unwrap();
         let kill = serde_json::json!({ "id": 1, "when": when, "for_us": 1, "do": "kill",
                                        "nodes": ["n1"], "power": false });
         plan.events = vec![serde_json::from_value(kill).unwrap()];

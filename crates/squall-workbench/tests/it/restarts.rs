@@ -161,13 +161,13 @@ fn kill_cancels_the_pending_report_of_an_init_timeout() {
 #[test]
 fn restart_time_counts_as_part_of_the_kill() {
     let mut plan = (*plan_with_kills("echo", vec![kill_event(1, 500, 500)])).clone();
-    plan.knobs.insert("rpc_timeout_ms".to_owned(), 100.into());
+    plan.knobs.clients.rpc_timeout_ms = Some(100);
     assert_eq!(
         verdict_and_findings(&run_and_check(&Arc::new(plan.clone()), &SlowStartingNode::default())),
         ("held", vec![])
     );
     // The kill excuses timeouts only until the init timeout expires.
-    plan.knobs.insert("init_timeout_ms".to_owned(), 500.into());
+    plan.knobs.clients.init_timeout_ms = Some(500);
     let slow = SlowStartingNode { hanging_incarnations: [1].into(), ..SlowStartingNode::default() };
     assert_eq!(run_and_check(&Arc::new(plan), &slow).word.as_str(), "broken");
 }
@@ -190,6 +190,6 @@ fn failed_restart_does_not_hide_a_violation() {
     assert_eq!(run_and_check(&plan, &right).word.as_str(), "node error");
     // An assertion also counts as a guarantee.
     let mut plan = (*plan).clone();
-    plan.knobs.insert("asserts".to_owned(), vec!["ok-fraction==100%"].into());
+    plan.knobs.checks.asserts = vec!["ok-fraction==100%".into()];
     assert_eq!(run_and_check(&Arc::new(plan), &right).word.as_str(), "broken");
 }

@@ -7,7 +7,6 @@ use squall_terminal::exit::Failure;
 use squall_workbench::hunt::Limits;
 use squall_workbench::server_hunt::{Executor, ServerHunt, ServerRun, Strategy};
 use squall_workbench::{RunVerdict, Settings, plan};
-use squall_world::real::FIRST_COMMAND_KNOB;
 use squall_world::variations::{Signal, SignalKind, Variation};
 use squall_world::{End, Plan};
 
@@ -23,7 +22,7 @@ impl Executor for Fake {
 
     fn run(&self, plan: Plan, _: &[u64]) -> Result<ServerRun, Failure> {
         let checked = run_and_check(&Arc::new(self.plan(0)));
-        let start_us = plan.reseeds().last().unwrap().at_us;
+        let start_us = plan.knobs.servers.reseeds.last().unwrap().at_us;
         let mut run = ServerRun::new(Arc::new(plan), checked);
         for kind in [SignalKind::CrashPoint, SignalKind::ClockSite] {
             let mut signal = Signal::default();
@@ -70,7 +69,7 @@ fn every_strategy_has_its_turn_for_any_number_of_threads() {
 #[test]
 fn the_first_runs_each_have_another_first_command() {
     for (number, (_, plan)) in search(20, 2).iter().take(20).enumerate() {
-        assert_eq!(plan.text_knob(FIRST_COMMAND_KNOB), Some(&*format!("first_{number}")));
+        assert_eq!(plan.knobs.servers.first_command.as_deref(), Some(&*format!("first_{number}")));
     }
 }
 

@@ -8,7 +8,7 @@ use std::sync::atomic::AtomicBool;
 use serde_json::json;
 use squall_node::{Ctx, Input, Never, Node};
 use squall_stdio::Json;
-use squall_workbench::hunt::{FixedSettings, Hunt};
+use squall_workbench::hunt::{Depth, Hunt};
 use squall_workbench::{Clock, RunError, RunVerdict, Trial, plan, run, sweep};
 
 /// A node that keeps values in memory and does not replicate them.
@@ -91,7 +91,7 @@ fn the_built_in_node_never_stands_in_for_the_users() {
     let results: [Result<(), RunError>; 3] = [
         run(&Arc::new(plan(&settings, 0)), None).map(drop),
         sweep(&settings, 0..2, 1, &AtomicBool::new(false), drop),
-        Hunt::new(settings, FixedSettings::default(), Clock::Virtual, 0).map(drop),
+        Hunt::new(settings, Depth::Full, Clock::Virtual, 0).map(drop),
     ];
     for result in results {
         assert!(result.unwrap_err().to_string().contains("squall_workbench::Trial"));

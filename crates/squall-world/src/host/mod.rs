@@ -13,7 +13,6 @@ use std::borrow::Cow;
 use std::fmt;
 use std::sync::Arc;
 
-use serde_json::Value;
 use squall_disk::DiskFault;
 use squall_node::{
     ActorId, Bytes, Duration, Effects, Form, Instant, Lineage, Moment, Outgoing, Position, Token,
@@ -31,6 +30,7 @@ pub use self::process::{
 };
 use crate::Envelope;
 use crate::faults::Skew;
+use crate::knobs::ClientAction;
 use crate::plan::Plan;
 
 /// A component that runs one or more actors for the World.
@@ -89,8 +89,8 @@ pub trait Host {
     }
 
     /// Schedules an action that a scheduler has added. Called only on the clients' host.
-    fn schedule_client_action(&mut self, at: Moment, knob: &str, value: &Value, out: &mut Outputs) {
-        let _: (Moment, &str, &Value, &mut Outputs) = (at, knob, value, out);
+    fn schedule_client_action(&mut self, at: Moment, action: &ClientAction, out: &mut Outputs) {
+        let _: (Moment, &ClientAction, &mut Outputs) = (at, action, out);
     }
 
     /// Records the state of the node's real files before a step whose write is to be torn.

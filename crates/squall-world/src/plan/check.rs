@@ -59,6 +59,10 @@ impl Plan {
             let wrong = |why| PlanError(format!("edit {} of the plan: {why}", at + 1));
             edit.check(&self.nodes).map_err(wrong)?;
         }
+        for late in &self.knobs.late {
+            let wrong = |why| PlanError(format!("invalid knob late in the plan: {why}"));
+            late.check(&self.nodes).map_err(wrong)?;
+        }
         Ok(())
     }
 

@@ -6,7 +6,6 @@
 mod check;
 mod duplicate_keys;
 
-use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -16,6 +15,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::edit::Edit;
 use crate::faults::{self, Fault, FaultAction};
+use crate::knobs::Knobs;
 use crate::latency::Shape;
 use crate::trigger::Trigger;
 
@@ -37,12 +37,6 @@ pub(crate) use self::check::{TIME_MAX_US, check_actor_name};
 /// Earlier runs of simulated servers are compared only by their verdicts.
 pub const GENERATOR: u32 = 5;
 
-/// The knob that marks the plans of `squall hunt`.
-pub const HUNT_KNOB: &str = "hunt";
-
-/// The knob for the time that each request occupies a node, in µs.
-pub const SERVICE_TIME_KNOB: &str = "service_time_us";
-
 /// The complete description of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -62,9 +56,9 @@ pub struct Plan {
     pub clock: ClockKind,
     /// Names of the server nodes, in order.
     pub nodes: Vec<String>,
-    /// Named parameters for the workload and the nodes.
+    /// The settings for the nodes, the clients, the checkers and the workload.
     #[serde(default)]
-    pub knobs: BTreeMap<String, Value>,
+    pub knobs: Knobs,
     /// The network latency.
     pub network: NetworkPlan,
     /// The latency of disk syncs and reads.
@@ -267,22 +261,23 @@ impl Plan {
         self.events.iter().filter_map(EventPlan::fault)
     }
 
-    /// Returns the value of a string knob.
+    /// Returns a digest of what the plan does, which is the same in every checkout and shell.
     #[must_use]
-    pub fn text_knob(&self, name: &str) -> Option<&str> {
-        self.knobs.get(name).and_then(Value::as_str)
+    pub fn portable_digest(&self) -> u64 {
+        let mut plan = Self { expect: None, ..self.clone() };
+        let servers = &mut plan.knobs.servers;
+        servers.recording = None;
+        servers.environment = None;
+        if let Some(cluster) = &mut servers.cluster {
+            cluster.file.clear();
+        }
+        plan.digest()
     }
 
-    /// Returns whether a knob is `true`.
+    /// Returns whether any node is an external program or a real server.
     #[must_use]
-    pub fn has_flag(&self, name: &str) -> bool {
-        self.knobs.get(name) == Some(&Value::Bool(true))
-    }
-
-    /// Returns the value of a numeric knob.
-    #[must_use]
-    pub fn number_knob(&self, name: &str) -> Option<u64> {
-        self.knobs.get(name).and_then(Value::as_u64)
+    pub fn has_program(&self) -> bool {
+        self.knobs.nodes.bin.is_some() || !self.knobs.nodes.bins.is_empty() || self.has_servers()
     }
 
     /// Returns `true` if programs mark the place of each file operation among their messages, so

@@ -42,7 +42,8 @@ impl World {
     #[cold]
     fn check_message_storm(&mut self, src: ActorId, name: Symbol, carried: u64) {
         let plan = &self.plan;
-        let is_strict = [crate::HUNT_KNOB, "bin"].iter().all(|it| plan.knobs.contains_key(*it))
+        let is_strict = plan.knobs.hunt
+            && plan.knobs.nodes.bin.is_some()
             && plan.events.is_empty()
             && plan.ops.to > 0;
         if !is_strict && !(carried + 1).is_multiple_of(MESSAGES_PER_CHECK) {

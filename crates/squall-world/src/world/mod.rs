@@ -50,10 +50,10 @@ use crate::faults::{DiskFailureMode, FaultAction};
 use crate::host::{Finding, Host, Outputs, Phase};
 use crate::journal::{ActorFragments, RollingHash, TraceWriter};
 use crate::latency::Latency;
-use crate::plan::{ClockKind, EventPlan, HUNT_KNOB, Plan, PlanError, SERVICE_TIME_KNOB};
+use crate::plan::{ClockKind, EventPlan, Plan, PlanError};
 use crate::queue::{EventQueue, SLOTS_MAX, Slot};
 use crate::real::RealNetwork;
-use crate::{Envelope, LateDelivery, Twins};
+use crate::{Envelope, Twins};
 
 use self::outputs::UNSOLICITED;
 
@@ -345,10 +345,10 @@ impl World {
         };
         let out = new_output_buffer(&plan);
         Ok(Self {
-            late_deliveries: LateDeliveries::new(LateDelivery::from_plan(&plan)?),
+            late_deliveries: LateDeliveries::new(plan.knobs.late.clone()),
             observations: None,
-            service_time_ns: plan.number_knob(SERVICE_TIME_KNOB).unwrap_or(0).saturating_mul(1_000),
-            printed_now: (plan.knobs.get(HUNT_KNOB) == Some(&true.into())).then(Default::default),
+            service_time_ns: plan.knobs.nodes.service_time_us.unwrap_or(0).saturating_mul(1_000),
+            printed_now: (plan.knobs.hunt).then(Default::default),
             claims: assertions::ReportedValues::new(),
             shown_states: SortedMap::new(),
             edits_matched: vec![false; plan.edits.len()],

@@ -5,13 +5,13 @@
 
 use std::sync::Arc;
 
-use serde_json::Value;
 use squall_node::{ActorId, Lineage};
 
 use super::outputs::UNSOLICITED;
 use super::{HistoryRecord, PlannedFault, RecordKind, Report, World};
+use crate::knobs::ClientAction;
 use crate::plan::{EventPlan, Plan, PlanError, node_id};
-use crate::{Edit, LATE_DELIVERIES_KNOB, LateDelivery, MessageSelector, Symbol};
+use crate::{Edit, LateDelivery, MessageSelector, Symbol};
 
 /// An event that a scheduler can react to. `id` identifies a message and all its copies.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -111,7 +111,7 @@ impl World {
     /// Adds a late delivery during the main phase. Unless it is a copy, the original must have been
     /// lost.
     pub fn add_late_delivery(&mut self, late: LateDelivery) {
-        self.append_to_knob(LATE_DELIVERIES_KNOB, serde_json::json!(late));
+        Arc::make_mut(&mut self.plan).knobs.late.push(late.clone());
         self.late_deliveries.planned.push(late);
         self.schedule_late_delivery(self.late_deliveries.planned.len() - 1);
     }
@@ -125,26 +125,19 @@ impl World {
         self.history.push(HistoryRecord { time_ns: self.now, what });
     }
 
-    /// Adds an action of the clients during the main phase. If `knob` holds a list, `value` is
-    /// appended to it; otherwise it becomes the knob's value.
-    pub fn add_client_action(&mut self, knob: &str, value: Value) {
+    /// Adds an action of the clients during the main phase.
+    pub fn add_client_action(&mut self, action: ClientAction) {
         if let Some(clients) = self.clients {
             self.out.clear();
             let at = self.current_moment(self.journal.next_line_number(), Lineage::default());
-            self.hosts[clients].schedule_client_action(at, knob, &value, &mut self.out);
+            self.hosts[clients].schedule_client_action(at, &action, &mut self.out);
             self.execute_outputs(UNSOLICITED);
         }
-        if self.plan.knobs.get(knob).is_some_and(Value::is_array) {
-            self.append_to_knob(knob, value);
-        } else {
-            Arc::make_mut(&mut self.plan).knobs.insert(knob.to_owned(), value);
-        }
-    }
 
-    fn append_to_knob(&mut self, knob: &str, value: Value) {
-        let knobs = &mut Arc::make_mut(&mut self.plan).knobs;
-        if let Value::Array(list) = knobs.entry(knob.to_owned()).or_insert(Value::Array(vec![])) {
-            list.push(value);
+        let clients = &mut Arc::make_mut(&mut self.plan).knobs.clients;
+        match action {
+            ClientAction::Request(request) => clients.asks.get_or_insert_default().push(request),
+            ClientAction::Finish { at_us } => clients.finish_us = Some(at_us),
         }
     }
 

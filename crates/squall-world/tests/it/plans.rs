@@ -156,14 +156,51 @@ fn impossible_triggers_edits_and_times_are_reported() {
 }
 
 #[test]
+fn an_invalid_knob_is_named() {
+    for (knobs, expected) in [
+        (json!({ "hunt": true, "retrys": 1 }), "invalid knob retrys: unknown field"),
+        (json!({ "hunt": true, "retries": "two" }), "invalid knob retries: invalid type"),
+        (json!({ "nil_read": "none" }), "invalid knob nil_read: unknown variant"),
+        (json!({ "reseeds": [{ "at_us": 1 }] }), "invalid knob reseeds: missing field"),
+        (json!({ "engine": { "name": "jet" } }), "invalid knob engine: unknown variant"),
+        (json!({ "cluster": { "file": "a.toml" } }), "invalid knob cluster: missing field"),
+    ] {
+        let mut plan = valid_plan();
+        plan["knobs"] = knobs;
+        let error = Plan::parse(&plan.to_string()).unwrap_err().to_string();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+/// Saved runs hold a digest of their plan.
+#[test]
+fn knobs_keep_their_json_until_they_change() {
+    let knobs = json!({
+        "asks": [{ "at_us": 1, "f": "read", "node": "n1" }],
+        "availability_ppm": null,
+        "cluster_revision": 3,
+        "retries": 0,
+    });
+    let mut file = valid_plan();
+    file["knobs"] = knobs.clone();
+    let mut plan = Plan::parse(&file.to_string()).unwrap();
+    assert_eq!(json!(plan.knobs), knobs);
+
+    plan.knobs.clients.asks = None;
+    plan.knobs.clients.retries = 2;
+    let changed = json!({ "availability_ppm": null, "cluster_revision": 3, "retries": 2 });
+    assert_eq!(json!(plan.knobs), changed);
+}
+
+#[test]
 fn duplicate_keys_are_reported() {
     for (old, new) in [
         ("\"groups\":", "\"groups\":[],\"groups\":"),
-        ("\"knobs\":{", "\"knobs\":{\"a\":1,\"a\":1,"),
+        ("\"knobs\":{", "\"knobs\":{\"retries\":1,\"retries\":1,"),
         ("\"nodes\":", "\"nodes\":[],\"nodes\":"),
     ] {
         let mut plan = valid_plan();
-        plan["knobs"] = json!({ "b": 1 });
+        plan["knobs"] = json!({ "hunt": true });
         let text = plan.to_string();
         assert!(text.contains(old), "{old} is not in {text}");
         let why = Plan::parse(&text.replacen(old, new, 1)).expect_err("a key twice").to_string();
@@ -214,7 +251,7 @@ fn arbitrary_plan() -> impl Strategy<Value = Plan> {
             plan.ops.without = without;
             plan.ops.only = only;
             plan.law_breaker = latency.is_multiple_of(2).then(|| "release-before-sync".to_owned());
-            plan.knobs.insert("knob".to_owned(), json!({ "a": [latency, null, "ü\n"] }));
+            plan.knobs.nodes.args = vec![latency.to_string(), "ü\n".to_owned()];
             for (id, (fault, key, at_us, for_us)) in events.into_iter().enumerate() {
                 let words = (FAULTS[fault].draw)(&mut Random::new(key), &plan.nodes);
                 let Value::Object(words) = words else { panic!("words are an object") };

@@ -1,7 +1,6 @@
 //! Test fixture for process nodes: scripts in a temporary directory, a client that sends them
 //! requests, and a World that runs until the client has received enough responses.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -292,7 +291,7 @@ fn plan(names: &[String], events: Vec<EventPlan>) -> Plan {
         seed: 7,
         clock: ClockKind::Wall,
         nodes: names.to_vec(),
-        knobs: BTreeMap::new(),
+        knobs: squall_world::knobs::Knobs::default(),
         network: NetworkPlan { latency_us: 0, dist: Shape::Constant },
         disk: DiskPlan { sync_us: [0, 0], read_us: [0, 0] },
         phases: PhasesPlan { main_ms: 1_000, recovery_ms: 0 },

@@ -96,7 +96,7 @@ fn standard_settings(node: &'static BuiltInNode, rule: &Rule) -> Settings {
             "--nemesis" => settings.faults = faults::parse_list(pair[1]).unwrap_or_default(),
             "--node-count" => settings.nodes = (1..=number()).map(|n| format!("n{n}")).collect(),
             "--latency-dist" if pair[1] == "exponential" => settings.dist = Shape::Exponential,
-            "--outage" => settings.options.push(("outage", pair[1].into())),
+            "--outage" => settings.knobs.checks.outage = Some(pair[1].to_owned()),
             "--concurrency" => settings.concurrency = number(),
             "--nemesis-interval" => {
                 let interval = std::time::Duration::from_secs_f64(pair[1].parse().unwrap_or(1.0));
@@ -113,7 +113,7 @@ fn standard_settings(node: &'static BuiltInNode, rule: &Rule) -> Settings {
                 let option = settings.workload.options.iter().find(|option| **option == name);
                 let option =
                     option.unwrap_or_else(|| panic!("{}: unsupported flag {flag}", rule.name));
-                settings.options.push((option, number().into()));
+                settings.knobs.set(option, number().into()).expect("the option is a number");
             }
         }
     }

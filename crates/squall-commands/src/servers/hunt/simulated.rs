@@ -21,7 +21,7 @@ use crate::hunt::evidence::ErrorRun;
 use crate::hunt::finding::{self, FindingOrigin, RunSize, SavedFinding, Shrinking};
 use crate::hunt::report::{self, HuntOutcome, HuntScope};
 use crate::hunt::request::HuntRequest;
-use crate::servers::simulation::{ENGINE_KNOB, ENVIRONMENT_KNOB, Obstacle, Simulator};
+use crate::servers::simulation::{Obstacle, Simulator};
 
 /// The number of runs with an unknown verdict that are saved. The rest are only counted.
 const UNDECIDED_MAX: usize = 3;
@@ -63,7 +63,7 @@ pub(crate) fn search(
     }
 
     // The report says so if the engine has no snapshots at all.
-    let has_warned = first.knobs.contains_key(ENGINE_KNOB) || warn_about_boots(hunt, &simulator);
+    let has_warned = first.knobs.servers.engine.is_some() || warn_about_boots(hunt, &simulator);
     search_after_trial(request, hunt, &simulator, outcome, has_warned)
 }
 
@@ -187,8 +187,8 @@ fn recheck_saved_findings(
     saved.into_iter().take_while(|_| !stop::is_requested()).find_map(|(dir, mut plan)| {
         let _progress = Progress::start(request, "trying a saved finding");
         // A hunt tests the servers as they are configured now.
-        plan.knobs.remove(ENVIRONMENT_KNOB);
-        plan.knobs.remove(ENGINE_KNOB);
+        plan.knobs.servers.environment = None;
+        plan.knobs.servers.engine = None;
         let cluster = request.test.cluster.as_ref()?;
         cluster.start_time.add_to(&mut plan);
         if let Some(shims) = &cluster.shims {

@@ -83,7 +83,7 @@ impl<'r> Simulator<'r> {
         branch_times_us: &[u64],
         is_observed: bool,
     ) -> Result<ServerRun, Failure> {
-        if plan.boot().is_some() && self.snapshots.obstacle().is_none() {
+        if plan.knobs.servers.boot.is_some() && self.snapshots.obstacle().is_none() {
             let snapshots = Some(self.snapshots.clone());
             let options =
                 RunOptions { snapshots, branch_times_us, is_observed, ..RunOptions::default() };
@@ -108,7 +108,7 @@ impl<'r> Simulator<'r> {
 
     /// Disables the snapshots unless a plan that has run before has the same hash from one.
     fn verify_branch(&self, plan: Plan, hash: u64) {
-        if plan.boot().is_none() || self.snapshots.obstacle().is_some() {
+        if plan.knobs.servers.boot.is_none() || self.snapshots.obstacle().is_some() {
             return;
         }
         let is_same = self.run(plan, &[]).is_ok_and(|run| run.checked.hash == hash);

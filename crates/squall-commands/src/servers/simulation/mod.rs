@@ -31,15 +31,14 @@ use squall_world::variations::Signal;
 use squall_world::{Bounds, ClockKind, Guard, Plan, ProcessPool, Report};
 use tempfile::TempDir;
 
-pub(crate) use self::environment::{ENVIRONMENT_KNOB, RecordedEnvironment};
+pub(crate) use self::environment::RecordedEnvironment;
 pub(crate) use self::executor::Simulator;
 use self::executor::run_and_check;
 pub(crate) use self::lines::add_source_lines;
 pub(crate) use self::observed::observe_servers;
 pub(crate) use self::project::Project;
-pub(crate) use self::recording::{Fingerprints, RECORDING_KNOB, Recording};
+pub(crate) use self::recording::{Fingerprints, Recording};
 pub(crate) use self::reopened::ReopenedServers;
-pub(crate) use self::shims::ENGINE_KNOB;
 pub use self::shims::Shims;
 use super::Cluster;
 use crate::changed_files::Changes;
@@ -176,7 +175,7 @@ pub(crate) fn log_system_calls(plan: Plan, node: &str, store: &Path) -> Result<(
     if !plan.has_servers() || plan.clock != ClockKind::Virtual {
         return Err(Failure::usage("--log-syscalls needs a cluster file and --clock virtual"));
     }
-    if Shims::of(&plan)?.is_some() {
+    if Shims::of(&plan).is_some() {
         return Err(Failure::usage("--log-syscalls needs the system-call layer, not the shims"));
     }
     let nodes: Vec<&str> = plan.nodes.iter().map(String::as_str).collect();
@@ -223,7 +222,7 @@ pub(crate) fn activity_without_faults(plan: &Plan) -> Result<Vec<u8>, Failure> {
     let scratch = Scratch::shared()?;
     let logs = TempDir::new_in(&scratch.dir)?;
     let mut fault_free = Plan { events: Vec::new(), ..plan.clone() };
-    fault_free.knobs.remove(squall_world::real::LEADER_FAULTS_KNOB);
+    fault_free.knobs.servers.leader_faults.clear();
     let detail = RunDetail::WithLines;
     let options = RunOptions { logs: Some(logs.path()), detail, ..RunOptions::default() };
     run_with(&mut Arc::new(fault_free), options)?;
@@ -238,7 +237,7 @@ fn start(
 ) -> Result<SimulatedServers, Failure> {
     let RunOptions { logs, call_log, snapshots, branch_times_us, .. } = options;
     let workload = check_plan(plan)?;
-    let mut recorded = RecordedEnvironment::of(plan)?;
+    let mut recorded = RecordedEnvironment::of(plan);
     let project = Project::of(plan);
     let mut environment = recorded.apply(&project);
     environment.image_cache = super::backend::image_cache(&project.file)?;
@@ -250,12 +249,12 @@ fn start(
     environment.call_log = call_log;
     environment.snapshots = snapshots;
     environment.snapshot_times_us = branch_times_us.to_vec();
-    if let Some(shims) = Shims::of(plan)? {
+    if let Some(shims) = Shims::of(plan) {
         shims.apply_with_log(&mut environment, options.observations);
     }
-    let knobs = &mut Arc::make_mut(plan).knobs;
-    knobs.insert(ENVIRONMENT_KNOB.to_owned(), serde_json::json!(recorded));
-    knobs.remove(RECORDING_KNOB);
+    let knobs = &mut Arc::make_mut(plan).knobs.servers;
+    knobs.environment = Some(recorded.into());
+    knobs.recording = None;
     let logs = logs.unwrap_or(unsaved).canonicalize()?;
     // The threads and processes of the run inherit the CPU, and never run at the same time.
     ProcessPool::pin_thread();
@@ -290,7 +289,7 @@ fn run_with(plan: &mut Arc<Plan>, mut options: RunOptions<'_>) -> Result<EndedRu
     let load_started_ns = servers.load_started_ns();
     let mut files = servers.finish(&mut report, history)?;
     files.retain(|(path, _)| !path.starts_with(&logs));
-    if saved_in.is_some() && Shims::of(plan)?.is_some() {
+    if saved_in.is_some() && Shims::of(plan).is_some() {
         let sources = shims::list_source_files(&shims::source_dir(&Project::of(plan).file));
         files.extend(sources.into_iter().map(|path| (path, false)));
     }
@@ -322,7 +321,7 @@ fn find_obstacle_with(
     simulator: Option<&Simulator<'_>>,
 ) -> Option<Obstacle> {
     plan.events.clear();
-    plan.knobs.remove(squall_world::real::LEADER_FAULTS_KNOB);
+    plan.knobs.servers.leader_faults.clear();
     (plan.phases.main_ms, plan.phases.recovery_ms) = (plan.phases.main_ms.min(TRIAL_MS), 0);
     let runs = match simulator {
         Some(simulator) => simulator.make_trial_runs(&plan),

@@ -2,12 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use serde::Deserialize;
-use squall_servers::ClusterKnob;
 use squall_world::Plan;
 
-use super::environment::{ENVIRONMENT_KNOB, RecordedEnvironment};
-use super::recording::Recording;
 use crate::replay::repository_root;
 
 /// The checkout that contains a cluster file, or else the file's directory.
@@ -29,18 +25,18 @@ fn paired_ancestors<'p>(new: &'p Path, old: &'p Path) -> Vec<(&'p Path, &'p Path
 
 impl Project {
     pub(crate) fn of(plan: &Plan) -> Self {
-        let file = ClusterKnob::from_plan(plan).map(|knob| knob.file).unwrap_or_default();
+        let file = plan.knobs.servers.cluster.clone().map(|knob| knob.file).unwrap_or_default();
         let dir = file.parent().and_then(|dir| dir.canonicalize().ok()).unwrap_or_default();
         let file = dir.join(file.file_name().unwrap_or_default());
         let root = repository_root(&dir).unwrap_or(&dir);
-        let knob = plan.knobs.get(ENVIRONMENT_KNOB);
-        let Some(recorded) = knob.and_then(|it| RecordedEnvironment::deserialize(it).ok()) else {
+        let Some(recorded) = &plan.knobs.servers.environment else {
             return Self { root: root.into(), recorded_root: root.into(), file };
         };
         // Without Git, only the files that were copied along show how far the project extends.
-        let recording = Recording::of(plan);
+        let recording = &plan.knobs.servers.recording;
         let is_root = |(new, old): &(&Path, &Path)| {
-            let outside = recording.iter().flat_map(Recording::file_names).map(Path::new);
+            let outside =
+                recording.iter().flat_map(|recording| recording.files.keys()).map(Path::new);
             let mut rests = outside.filter_map(|path| path.strip_prefix(old).ok());
             *old == recorded.root || can_mount(new, old) && rests.any(|it| new.join(it).exists())
         };

@@ -7,18 +7,16 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use squall_node::{hash_bytes, mix};
 use squall_terminal::secrets::{mentions_secret, mentions_variable};
 use squall_workbench::CheckedRun;
 use squall_world::Plan;
-use squall_world::real::CLUSTER;
+use squall_world::knobs::RecordingKnob;
 
-use super::environment::{ENVIRONMENT_KNOB, RecordedEnvironment};
+use super::environment::RecordedEnvironment;
 use super::project::Project;
 use super::secrets::may_be_secret;
 
-pub(crate) const RECORDING_KNOB: &str = "recording";
 /// The limit on the recorded files. Programs and the project's own files come first.
 const FILES_MAX: usize = 2_000;
 /// Only the start of a larger file is compared, and its length.
@@ -30,9 +28,9 @@ const SEARCHED_BYTES_MAX: u64 = 64 << 20;
 const SYSTEM_DIRS: [&str; 7] = ["/dev", "/etc", "/lib", "/lib64", "/proc", "/sys", "/usr"];
 const PACKAGE_DIRS: [&str; 3] = ["node_modules", "site-packages", "dist-packages"];
 
-#[derive(Clone, Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug)]
 pub(crate) struct Recording {
-    /// The [`portable_digest`] of the plan that was run.
+    /// The portable digest of the plan that was run.
     plan: String,
     pub(crate) hash: String,
     pub(crate) verdict: String,
@@ -43,14 +41,6 @@ pub(crate) struct Recording {
 /// are relative to the cluster file, or to the directory of a command.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Fingerprints(BTreeMap<String, String>);
-
-/// Returns a digest of what a plan does, which is the same in every checkout and shell.
-fn portable_digest(plan: &Plan) -> String {
-    let mut plan = Plan { expect: None, ..plan.clone() };
-    plan.knobs.retain(|name, _| ![RECORDING_KNOB, ENVIRONMENT_KNOB].contains(&name.as_str()));
-    plan.knobs.get_mut(CLUSTER).and_then(|knob| knob.as_object_mut()?.remove("file"));
-    format!("{:016x}", plan.digest())
-}
 
 fn fingerprint(path: &Path) -> Option<String> {
     let length = path.metadata().ok().filter(std::fs::Metadata::is_file)?.len();
@@ -136,36 +126,33 @@ impl Fingerprints {
 
 impl Recording {
     pub(crate) fn of(plan: &Plan) -> Option<Self> {
-        Self::deserialize(plan.knobs.get(RECORDING_KNOB)?).ok()
+        let RecordingKnob { plan, hash, verdict, files } = plan.knobs.servers.recording.clone()?;
+        Some(Self { plan, hash, verdict, files: Fingerprints(files) })
     }
 
     /// Records a run in its plan. Each file comes with whether it was executed.
     pub(crate) fn add_to(plan: &mut Plan, checked: &CheckedRun, mut read: Vec<(PathBuf, bool)>) {
         let project = Project::of(plan);
         read.insert(0, (project.file.clone(), true));
-        let recording = Self {
-            plan: portable_digest(plan),
-            hash: format!("{:016x}", checked.hash),
-            verdict: checked.word.as_str().to_owned(),
-            files: Fingerprints::take(read, &project),
-        };
+        let files = Fingerprints::take(read, &project);
 
         // Only now is it known which files, and so which variables, the servers have used.
-        let knob = plan.knobs.get(ENVIRONMENT_KNOB);
-        if let Some(Ok(mut environment)) = knob.map(RecordedEnvironment::deserialize) {
-            environment.record_used_values(&project, &mut recording.files.read_own(&project));
-            plan.knobs.insert(ENVIRONMENT_KNOB.to_owned(), json!(environment));
+        if plan.knobs.servers.environment.is_some() {
+            let mut environment = RecordedEnvironment::of(plan);
+            environment.record_used_values(&project, &mut files.read_own(&project));
+            plan.knobs.servers.environment = Some(environment.into());
         }
-        plan.knobs.insert(RECORDING_KNOB.to_owned(), json!(recording));
-    }
-
-    pub(super) fn file_names(&self) -> impl Iterator<Item = &String> {
-        self.files.0.keys()
+        plan.knobs.servers.recording = Some(RecordingKnob {
+            plan: format!("{:016x}", plan.portable_digest()),
+            hash: format!("{:016x}", checked.hash),
+            verdict: checked.word.as_str().to_owned(),
+            files: files.0,
+        });
     }
 
     /// Returns whether the plan has been edited since it was run.
     pub(crate) fn is_outdated(&self, plan: &Plan) -> bool {
-        self.plan != portable_digest(plan)
+        self.plan != format!("{:016x}", plan.portable_digest())
     }
 
     /// Returns those of the variables that the project's text files mention.

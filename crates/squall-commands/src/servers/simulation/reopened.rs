@@ -9,7 +9,6 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::{Painter, escape_for_display};
 use squall_workbench::{needed_faults, write_event_sequence};
 use squall_world::Plan;
-use squall_world::variations::RESEEDS_KNOB;
 
 use crate::replay::run_and_save;
 use crate::saved::LoadedRun;
@@ -76,11 +75,11 @@ impl ReopenedServers {
             self.plan.events.retain(|other| other.id != event.id);
         } else {
             let variation = self.original.variations()[index - self.original.events.len()];
-            let mut reseeds = self.plan.reseeds();
+            let mut reseeds = self.plan.knobs.servers.reseeds.clone();
             for reseed in &mut reseeds {
                 reseed.variations.retain(|other| *other != variation);
             }
-            self.plan.knobs.insert(RESEEDS_KNOB.to_owned(), serde_json::json!(reseeds));
+            self.plan.knobs.servers.reseeds = reseeds;
         }
         Ok(format!(
             "Dropped {}. Type finish for the verdict.",

@@ -4,7 +4,6 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use serde_json::json;
 use squall_history::observations::ObservationLog;
 use squall_servers::{Environment, ShimCommand, ShimLauncher, Simulation};
@@ -13,9 +12,9 @@ use squall_terminal::suggestions::unknown_name_message;
 use squall_terminal::threads;
 use squall_workbench::shim::ProgramError;
 use squall_workbench::shim::servers::{self, ServerCommand};
+use squall_world::knobs::Engine;
 use squall_world::{Plan, ProcessPool};
 
-pub(crate) const ENGINE_KNOB: &str = "engine";
 const ENGINES: [&str; 3] = ["auto", "layer", "shims"];
 const SOURCE_EXTENSIONS: [&str; 8] = ["py", "js", "cjs", "mjs", "ts", "mts", "go", "sh"];
 /// The directories that hold no source of the project.
@@ -25,14 +24,11 @@ const SKIPPED_DIRS: [&str; 5] = ["node_modules", "__pycache__", "store", "target
 const ENTRIES_MAX: usize = 5_000;
 
 /// The settings of a plan that runs on the shims. A plan without them runs on the layer.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[serde(tag = "name", rename = "shims")]
+#[derive(Clone, Debug)]
 pub struct Shims {
     /// Why the system-call layer is not used, unless the user has asked for the shims.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     layer_problem: Option<String>,
     /// The value of `SQUALL_RECORD`, in a replay for the debugger.
-    #[serde(skip)]
     recorder: Option<String>,
 }
 
@@ -58,17 +54,14 @@ impl Shims {
         }
     }
 
-    pub(crate) fn of(plan: &Plan) -> Result<Option<Self>, Failure> {
-        let Some(knob) = plan.knobs.get(ENGINE_KNOB) else { return Ok(None) };
-        if knob["name"] != "shims" {
-            return Err(Failure::data(format!("the plan's knob engine is unknown: {knob}")));
-        }
-        let invalid = |error| Failure::data(format!("the plan's knob engine: {error}"));
-        Self::deserialize(knob).map(Some).map_err(invalid)
+    pub(crate) fn of(plan: &Plan) -> Option<Self> {
+        let Engine::Shims { layer_problem } = plan.knobs.servers.engine.clone()?;
+        Some(Self { layer_problem, recorder: None })
     }
 
     pub(crate) fn add_to(&self, plan: &mut Plan) {
-        plan.knobs.insert(ENGINE_KNOB.to_owned(), json!(self));
+        let layer_problem = self.layer_problem.clone();
+        plan.knobs.servers.engine = Some(Engine::Shims { layer_problem });
     }
 
     /// Makes the programs of a simulation run on the shims.

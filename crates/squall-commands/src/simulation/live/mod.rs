@@ -14,7 +14,7 @@ use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
-use squall_servers::{ClusterKnob, Servers};
+use squall_servers::Servers;
 use squall_workbench::{Store, check_run};
 use squall_world::{LoopWaker, Plan, World};
 
@@ -208,7 +208,7 @@ impl RunSource for LiveRun {
             "can": can,
         }));
         // The requests of other programs are not operations of the workload.
-        if ClusterKnob::from_plan(&self.base_plan).is_some_and(|knob| knob.keep_ports) {
+        if self.base_plan.knobs.servers.cluster.as_ref().is_some_and(|knob| knob.keep_ports) {
             about["table"] = "answers".into();
         }
         about

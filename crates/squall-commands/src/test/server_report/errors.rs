@@ -13,7 +13,6 @@ use squall_terminal::secrets;
 use squall_workbench::{RunVerdict, is_regular_result, workloads};
 use squall_world::Plan;
 use squall_world::exception::stack_traces::{StackTraceScanner, is_heading};
-use squall_world::real::CLUSTER;
 
 use crate::test::report::{MARGIN, ReportData};
 
@@ -53,8 +52,8 @@ pub(crate) fn error_rows(report: &ReportData<'_>) -> Vec<(&'static str, String)>
 
 /// Returns the directory of a plan's cluster file, as the servers' stack traces spell it.
 pub(crate) fn project_dir(plan: &Plan) -> String {
-    let file = plan.knobs.get(CLUSTER).and_then(|cluster| cluster["file"].as_str());
-    let dir = Path::new(file.unwrap_or_default()).with_file_name("");
+    let file = plan.knobs.servers.cluster.as_ref().map(|cluster| cluster.file.clone());
+    let dir = file.unwrap_or_default().with_file_name("");
     dir.canonicalize().unwrap_or(dir).to_string_lossy().into_owned()
 }
 

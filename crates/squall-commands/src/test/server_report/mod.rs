@@ -8,11 +8,11 @@ use std::collections::BTreeMap;
 use squall_history::{Event, Kind};
 use squall_terminal::out::{format_thousands, pluralize};
 use squall_workbench::{CheckedRun, POWER, RunVerdict, explain_idle_fault, fault_name, workloads};
-use squall_workload::operations::OPERATIONS;
 use squall_world::faults::{Fault, FaultAction};
+use squall_world::operations::OPERATIONS;
 use squall_world::real::{
-    AFFECTED, APPLICATION_ERROR, CHECK_FAILED, FOLLOWERS_KNOB, NEVER_FINISHES, NEVER_RECOVERS,
-    PACKETS, PROBE_LOST, RESTARTS, SKIPPED_TESTS, STALL_MS,
+    AFFECTED, APPLICATION_ERROR, CHECK_FAILED, NEVER_FINISHES, NEVER_RECOVERS, PACKETS, PROBE_LOST,
+    RESTARTS, SKIPPED_TESTS, STALL_MS,
 };
 use squall_world::{End, Finding, Plan, node_id};
 
@@ -39,7 +39,7 @@ fn is_from_check(finding: &Finding) -> bool {
 pub(crate) fn report_rows(plan: &Plan, checked: &CheckedRun) -> Vec<(&'static str, String)> {
     let functions = workloads::find(&plan.workload).map_or(&[][..], |workload| workload.functions);
     let omitted =
-        functions.iter().map(|it| it.name).filter(|it| !plan.is_forwarded("functions", it));
+        functions.iter().map(|it| it.name).filter(|it| !plan.knobs.clients.uses_function(it));
     let (omitted, mut rows) = (omitted.collect::<Vec<_>>().join(", "), Vec::new());
     let events = || checked.history.events.iter();
     let is_refusal = |event: &&Event| {
@@ -55,8 +55,8 @@ pub(crate) fn report_rows(plan: &Plan, checked: &CheckedRun) -> Vec<(&'static st
     if !omitted.is_empty() {
         rows.push(("not tested", format!("{omitted}, which the client does not support")));
     }
-    if let Some(followers) = plan.knobs.get(FOLLOWERS_KNOB).and_then(serde_json::Value::as_array) {
-        let names: Vec<_> = followers.iter().filter_map(serde_json::Value::as_str).collect();
+    let names = &plan.knobs.servers.followers;
+    if !names.is_empty() {
         rows.push(("followers", format!("{} refused requests from the start", names.join(", "))));
     }
     if let Some(count) = checked.goals.get(SKIPPED_TESTS) {

@@ -211,7 +211,7 @@ impl ProgramHost {
                     || self.needs.power_loss
                     || self.may_save_after_sending(&plan)
                 {
-                    plan.knobs.insert("file_hooks".to_owned(), true.into());
+                    plan.knobs.nodes.file_hooks = true;
                 }
                 let spec = match &self.recorded {
                     Some(it) => recorded_process_spec(&plan, name, self.dir.path(), &it.prints),
@@ -309,7 +309,7 @@ impl ProgramHost {
     /// Returns whether a kill could come between a message and a later file operation. Go's library
     /// holds its messages until the end of the turn, and the hooks would cost another build.
     fn may_save_after_sending(&self, plan: &Plan) -> bool {
-        let program = plan.knobs.get("bin").and_then(Json::as_str).map(Path::new);
+        let program = plan.knobs.nodes.bin.as_deref();
         let has_go_library = |path: &Path| is_go_source(path) && !is_plain_go_source(path);
         self.needs.restarts && !program.is_some_and(has_go_library)
     }

@@ -13,10 +13,11 @@ use std::time::Duration;
 use squall_commands::Shims;
 use squall_history::observations::ObservationLog;
 use squall_machines::{
-    Backend, Environment, Exit, Links, Machine, Machines, MachinesConfig, Simulation,
-    SimulationConfig, Stream,
+    Environment, Exit, Links, Machine, Machines, MachinesConfig, Simulation, SimulationConfig,
+    Stream,
 };
 use squall_terminal::stop;
+use squall_world::knobs::Backend;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Runtime};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};

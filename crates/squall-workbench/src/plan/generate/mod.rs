@@ -8,18 +8,18 @@ mod twins;
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
+use squall_check::statistics::Target;
 use squall_node::{Duration, Random, draw_key, hash_text, random_word};
 use squall_workload::DOMAIN_SLOT;
-use squall_workload::operations::OPERATIONS;
 use squall_world::faults::Fault;
+use squall_world::knobs::{Knobs, NameList, NilRead};
 use squall_world::{
-    BYZANTINE, ClockKind, DiskPlan, EventPlan, GENERATOR, NetworkPlan, OpsPlan, PhasesPlan, Plan,
-    Trigger, node_id,
+    ClockKind, DiskPlan, EventPlan, GENERATOR, NetworkPlan, OpsPlan, PhasesPlan, Plan, Trigger,
+    node_id,
 };
 
 pub use self::leaders::{LeaderMessage, TrafficSummary};
 pub use self::outages::OUTAGE_KINDS;
-use super::knobs::{FORCE_VIRTUAL_KNOB, OWN_NODE_KNOB, PROGRESS_KNOB};
 use super::settings::{NodeChoice, Settings};
 use super::workloads::descriptor;
 
@@ -48,7 +48,7 @@ pub enum Clock {
 /// Generates the plan for `settings` and `seed`. External programs run on the wall clock.
 #[must_use]
 pub fn plan(settings: &Settings, seed: u64) -> Plan {
-    plan_with(settings, seed, Clock::Wall, &[])
+    plan_with(settings, seed, Clock::Wall, &TrafficSummary::default())
 }
 
 /// Returns the request that a workload sends to the node at `index` before its first operation.
@@ -65,33 +65,14 @@ pub fn setup_request(
 /// Like [`plan`], but external programs run on `clock`. A run with only built-in nodes always uses
 /// virtual time.
 ///
-/// `words` lists the types of messages between nodes (see
-/// [`observe_traffic`](crate::observe_traffic)). Most faults are then triggered by one of them, so
-/// that rare events such as elections are hit as often as common ones.
+/// `traffic` comes from [`observe_traffic`](crate::observe_traffic). Most faults are triggered by
+/// one of its message types, so that rare events such as elections are hit as often as common ones,
+/// and some target the leader.
 #[must_use]
-pub fn plan_with(settings: &Settings, seed: u64, clock: Clock, words: &[String]) -> Plan {
-    plan_with_traffic(
-        settings,
-        seed,
-        clock,
-        &TrafficSummary { words: words.to_owned(), leader: None },
-    )
-}
-
-/// Like [`plan_with`], but uses the traffic observed by [`observe_traffic`](crate::observe_traffic)
-/// to also target leaders.
-#[must_use]
-pub fn plan_with_traffic(
-    settings: &Settings,
-    seed: u64,
-    clock: Clock,
-    traffic: &TrafficSummary,
-) -> Plan {
+pub fn plan_with(settings: &Settings, seed: u64, clock: Clock, traffic: &TrafficSummary) -> Plan {
     let is_wall = clock == Clock::Wall && settings.has_program();
     let mut knobs = build_knobs(settings);
-    if clock == Clock::Vouched && settings.has_program() {
-        knobs.insert(FORCE_VIRTUAL_KNOB.to_owned(), json!(true));
-    }
+    knobs.nodes.vouched |= clock == Clock::Vouched && settings.has_program();
     let mut plan = Plan {
         format: "squall-plan".to_owned(),
         v: 1,
@@ -137,73 +118,51 @@ pub(crate) fn trigger_on_write(event: &mut EventPlan) {
     }
 }
 
-fn build_knobs(settings: &Settings) -> BTreeMap<String, Value> {
-    let mut knobs = BTreeMap::new();
-    let mut set = |name: &str, value: Value| knobs.insert(name.to_owned(), value);
+/// Returns the knobs of the settings, completed from their other fields.
+fn build_knobs(settings: &Settings) -> Knobs {
+    let mut knobs = settings.knobs.clone();
+    let Knobs { nodes, clients, checks, workload, .. } = &mut knobs;
+
     match &settings.node {
         NodeChoice::Embedded(node) => {
-            set("impl", json!(node.name));
-            if let Some(functions) = node.functions {
-                set("functions", json!(functions.join(",")));
-            }
+            nodes.built_in = Some(node.name.to_owned());
+            clients.functions = clients.functions.take().or(node.functions.map(NameList::new));
             if let Some(model) = node.model {
-                set("consistency_models", json!(model));
+                checks.consistency_models.get_or_insert_with(|| model.to_owned());
             }
         }
-        NodeChoice::Program(path) => {
-            set("bin", json!(path));
-        }
-        NodeChoice::Own => drop(set(OWN_NODE_KNOB, json!(true))),
+        NodeChoice::Program(path) => nodes.bin = Some(path.clone()),
+        NodeChoice::Own => nodes.own_node = true,
     }
-    if !settings.mixed.is_empty() {
-        let mixed: BTreeMap<_, _> = settings.mixed.iter().cloned().collect();
-        set("bins", json!(mixed));
-    }
-    if !settings.args.is_empty() {
-        set("args", json!(settings.args));
-    }
-    if let Some(cwd) = &settings.node_cwd {
-        set("node_cwd", json!(cwd));
-    }
-    set("topology", json!(settings.topology.name));
-    set("concurrency", json!(settings.concurrency));
-    set("nil_read", json!(if settings.nil_read_is_initial { "initial" } else { "any" }));
-    set("init_timeout_ms", json!(settings.init_timeout_ms));
-    set("rpc_timeout_ms", json!(settings.rpc_timeout()));
-    if settings.retries > 0 {
-        set("retries", json!(settings.retries));
-    }
-    if let Some(replicas) = settings.lww_replicas {
-        set("lww_replicas", json!(replicas));
-    }
-    set("availability_ppm", availability_knob(settings));
-    let has_twins = settings.options.iter().any(|(name, _)| *name == BYZANTINE);
+    nodes.bins = settings.mixed.iter().cloned().collect();
+    nodes.args.clone_from(&settings.args);
+    nodes.node_cwd.clone_from(&settings.node_cwd);
+    nodes.lww_replicas = settings.lww_replicas;
+    workload.topology = Some(settings.topology.name.to_owned());
+
+    clients.concurrency = Some(settings.concurrency);
+    clients.init_timeout_ms = Some(settings.init_timeout_ms);
+    clients.rpc_timeout_ms = Some(settings.rpc_timeout());
+    clients.retries = settings.retries;
     let has_faults = !settings.has_program() && !settings.faults.is_empty();
-    if settings.workload.shows_progress && (has_faults || has_twins) {
-        set(PROGRESS_KNOB, json!(true));
-    }
-    for (name, value) in &settings.options {
-        set(name, value.clone());
-    }
-    if !settings.asserts.is_empty() {
-        let texts: Vec<_> = settings.asserts.iter().map(ToString::to_string).collect();
-        set("asserts", json!(texts));
-    }
-    let named = knobs.get("consistency_models").and_then(Value::as_str);
+    clients.progress |= settings.workload.shows_progress && (has_faults || nodes.byzantine > 0);
+
+    let nil_read = if settings.nil_read_is_initial { NilRead::Initial } else { NilRead::Any };
+    checks.nil_read = Some(nil_read);
+    checks.availability_ppm = match settings.availability {
+        Target::None => None,
+        Target::Total => Some(1_000_000),
+        Target::Millionths(min) => Some(min),
+    };
+    checks.asserts = settings.asserts.iter().map(ToString::to_string).collect();
+
+    // A level of consistency may rule out some request types.
+    let named = checks.consistency_models.as_deref();
     let level = named.and_then(|name| descriptor(settings.workload.name)?.level(name));
     if let Some(functions) = level.and_then(|level| level.functions) {
-        knobs.insert("functions".to_owned(), json!(functions.join(",")));
+        clients.functions = Some(NameList::new(functions));
     }
     knobs
-}
-
-fn availability_knob(settings: &Settings) -> Value {
-    use squall_check::statistics::Target;
-    match settings.availability {
-        Target::None => Value::Null,
-        Target::Total => json!(1_000_000),
-        Target::Millionths(min) => json!(min),
-    }
 }
 
 /// Returns as many slots as fit in the time limit. Gaps are keyed by slot number, so all slot times
@@ -326,10 +285,9 @@ fn make_global_power_loss(settings: &Settings, event: &mut EventPlan) {
 
 /// Delays a kill until one of its targets has sent a response that others rely on.
 fn trigger_on_acknowledgment(settings: &Settings, event: &mut EventPlan, random: &mut Random) {
-    let listed = settings.options.iter().filter(|(name, _)| *name == OPERATIONS);
-    let operations = listed.filter_map(|(_, list)| list.as_array()).flatten();
+    let operations = settings.knobs.workload.operations.iter();
     let functions = settings.workload.functions.iter().map(|function| function.name);
-    let requests = functions.chain(operations.filter_map(|it| it["name"].as_str()));
+    let requests = functions.chain(operations.map(|operation| operation.name.as_str()));
     let answers = requests.map(|name| format!("{name}_ok"));
     let own = match &settings.node {
         NodeChoice::Embedded(node) => node.promises,

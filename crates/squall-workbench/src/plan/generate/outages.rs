@@ -3,15 +3,13 @@
 use serde_json::{Map, json};
 use squall_world::{EventPlan, Plan};
 
-use crate::plan::knobs::{FAILOVER_KNOB, Knobs};
-
 /// The kinds of fault that `--outage` can use to take a node down.
 pub const OUTAGE_KINDS: &[&str] = &["partition", "kill"];
 
 /// If the plan requests outages, gives each node an equal share of the main phase and takes it down
 /// for the last three quarters of that share. The second half of each outage is checked.
 pub(super) fn schedule_outages(plan: &mut Plan) {
-    let Some(kind) = Knobs::of(plan).outage else { return };
+    let Some(kind) = plan.knobs.checks.outage.clone() else { return };
     let share_us = plan.phases.main_ms.saturating_mul(1_000) / plan.nodes.len().max(1) as u64;
     let for_us = share_us / 4 * 3;
     let event = |(turn, node): (u64, &String)| {
@@ -26,5 +24,5 @@ pub(super) fn schedule_outages(plan: &mut Plan) {
         EventPlan { id: turn + 1, what: kind.clone(), words, ..EventPlan::at(at_us, for_us) }
     };
     plan.events = (0..).zip(&plan.nodes).map(event).collect();
-    plan.knobs.insert(FAILOVER_KNOB.to_owned(), json!(for_us / 2_000));
+    plan.knobs.checks.failover_ms = Some(for_us / 2_000);
 }

@@ -91,7 +91,7 @@ impl Clients {
     fn worker_timeout(&self, worker: usize) -> Duration {
         let recovery_ms = self.plan.phases.recovery_ms;
         let is_generous = self.workers[worker].is_final && recovery_ms >= GENEROUS_RECOVERY_MS;
-        if is_generous && self.knobs.hunt {
+        if is_generous && self.plan.knobs.hunt {
             return self.timeouts.rpc.max(Duration::from_millis(recovery_ms));
         }
         self.timeouts.rpc

@@ -37,9 +37,10 @@ impl Clients {
         let (has_servers, value) = (self.plan.has_servers(), &*call.request.value);
         let may_refuse = has_servers && self.plan.may_refuse_requests(self.node_name(call.node));
         // The next node may not have an operation that is limited to some nodes.
-        let may_refuse = may_refuse && self.knobs.operation(f).is_none_or(|it| it.nodes.is_empty());
+        let may_refuse =
+            may_refuse && self.plan.knobs.operation(f).is_none_or(|it| it.nodes.is_empty());
         let row = &mut self.workers[worker];
-        if !row.is_final || !has_servers && !self.knobs.hunt {
+        if !row.is_final || !has_servers && !self.plan.knobs.hunt {
             return;
         }
         // A read-only transaction that aborts has not read anything back.
@@ -49,7 +50,7 @@ impl Clients {
             let is_read = is_read_only(self.workload, &*self.machine, (f, value));
             let is_safe = call.first_request.is_none() && (is_read || !row.retries.has_succeeded);
             row.retries.failed_request = is_safe.then(|| call.request.clone());
-            if is_safe && !is_read && self.knobs.hunt {
+            if is_safe && !is_read && self.plan.knobs.hunt {
                 // A new request has new values, so that a checker cannot see a duplicate.
                 let turn = self.worker_turn(worker, self.plan.ops.to + worker as u64);
                 let fresh = self.workload.shows_progress.then(|| self.machine.last(turn));
@@ -70,8 +71,11 @@ impl Clients {
         };
         let since = *row.retries.failing_since.get_or_insert(at.now);
         // In virtual time, equal pauses would repeat the same conflict.
-        let stagger =
-            if self.knobs.hunt { Random::new(at.lineage.0).below(RETRY_DELAY.0 * 4) } else { 0 };
+        let stagger = if self.plan.knobs.hunt {
+            Random::new(at.lineage.0).below(RETRY_DELAY.0 * 4)
+        } else {
+            0
+        };
         let pause = Duration(RETRY_DELAY.0 + stagger);
         if at.now.since(since) < RETRY_TIMEOUT {
             RetryDecision::RetryAfter(pause, request)

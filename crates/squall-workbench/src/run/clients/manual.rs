@@ -1,16 +1,13 @@
 //! Performs manual actions. An action has no effect until it is due, so a plan can be extended
 //! while it is running.
 
-use serde::Deserialize;
-use serde_json::Value;
 use squall_node::{Duration, Lineage, Moment, Random, Token, draw_key};
 use squall_workload::{Turn, slot_random};
 use squall_world::{Output, Outputs};
 
 use super::{ClientTimer, Clients, Phase, Worker};
-use crate::plan::manual::{
-    ASKS, FINISH_KNOB, ManualActions, ManualRequest, SlotRequest, parse_request, parse_slot,
-};
+use crate::plan::manual::{ManualActions, SlotRequest, parse_request, parse_slot};
+use squall_world::knobs::{ClientAction, ManualRequest};
 
 const DOMAIN_MANUAL: u64 = 0x6861_6e64_0000_0001;
 /// Slots and tokens from this value up are reserved for manual actions.
@@ -45,19 +42,21 @@ impl Clients {
     pub(super) fn add_manual_action(
         &mut self,
         at: Moment,
-        knob: &str,
-        value: &Value,
+        action: &ClientAction,
         out: &mut Outputs,
     ) {
-        if let (FINISH_KNOB, Some(finish_us)) = (knob, value.as_u64()) {
-            self.manual_actions.finish_us = Some(finish_us);
-            self.arm_manual_timer(at, (finish_us, 2, 0), ClientTimer::MainPhaseEnd, out);
-        } else if let (ASKS, Ok(request)) = (knob, ManualRequest::deserialize(value)) {
-            let (at_us, requests) =
-                (request.at_us, self.manual_actions.asks.get_or_insert_default());
-            requests.push(request);
-            let nth = requests.len() - 1;
-            self.arm_manual_timer(at, (at_us, 0, nth), ClientTimer::ManualRequest(nth), out);
+        match action {
+            ClientAction::Finish { at_us } => {
+                self.manual_actions.finish_us = Some(*at_us);
+                self.arm_manual_timer(at, (*at_us, 2, 0), ClientTimer::MainPhaseEnd, out);
+            }
+            ClientAction::Request(request) => {
+                let requests = self.manual_actions.asks.get_or_insert_default();
+                let nth = requests.len();
+                requests.push(request.clone());
+                let timer = ClientTimer::ManualRequest(nth);
+                self.arm_manual_timer(at, (request.at_us, 0, nth), timer, out);
+            }
         }
     }
 
@@ -114,7 +113,7 @@ impl Clients {
         };
         let place = self.plan.nodes.iter().position(|name| *name == node);
         if let (Some(place), Some(slot)) = (place, parse_slot(&f, &args)) {
-            if self.knobs.one_at_a_time {
+            if self.plan.knobs.clients.one_at_a_time {
                 self.deferred_requests.push_back((place, slot));
                 return self.send_deferred_request(at, out);
             }
@@ -175,8 +174,9 @@ impl Clients {
     pub(super) fn next_manual_process(&mut self) -> i64 {
         self.manual_clients_count += 1;
         // Reports call a client with a negative number "you", which is wrong in a hunt.
-        let has_final = !self.knobs.safety_only && (self.workload.has_final || self.knobs.progress);
-        match self.knobs.hunt {
+        let has_final = !self.plan.knobs.clients.safety_only
+            && (self.workload.has_final || self.plan.knobs.clients.progress);
+        match self.plan.knobs.hunt {
             true if has_final => FIRST_HUNT_PROCESS + self.manual_clients_count,
             true => self.manual_clients_count,
             false => -self.manual_clients_count,

@@ -3,10 +3,10 @@
 
 use serde_json::{Map, Value};
 use squall_node::{ActorId, Outgoing};
+use squall_world::knobs::Knobs;
 use squall_world::{Envelope, Output, Outputs, Plan, Twins};
 
 use super::Clients;
-use crate::plan::knobs::Knobs;
 use crate::plan::nodes::requires_matching_replies;
 
 /// The replies to a client's current request, each with the identity of its sender.
@@ -15,10 +15,10 @@ pub(super) type Replies = Vec<(ActorId, Option<Map<String, Value>>)>;
 /// Returns the number of matching replies that the plan's clients need, or `None` if each client
 /// trusts its own node.
 pub(super) fn required_replies(plan: &Plan, knobs: &Knobs) -> Option<u64> {
-    let node = knobs.built_in_node.as_ref();
+    let node = knobs.nodes.built_in.as_ref();
     let is_tolerant = node.is_some_and(|node| requires_matching_replies(&plan.workload, node));
     let tolerated = Twins::from_plan(plan).identity_count().saturating_sub(1) as u64 / 3;
-    knobs.matching_replies.or(is_tolerant.then_some(tolerated + 1))
+    knobs.clients.matching_replies.or(is_tolerant.then_some(tolerated + 1))
 }
 
 impl Clients {

@@ -31,8 +31,8 @@ pub(crate) use self::final_retries::is_read_only;
 pub(super) use self::panicking::PanickingClients;
 pub(crate) use self::retries::RETRIES_FIELD;
 use crate::plan::generate::slot_gap;
-use crate::plan::knobs::Knobs;
 use crate::plan::manual::{ManualActions, SlotRequest};
+use squall_world::knobs::{ClientAction, Knobs};
 
 const DOMAIN_INIT: u64 = 0x696e_6974_0000_0001;
 
@@ -56,8 +56,8 @@ impl Timeouts {
     /// Returns the timeouts configured in a plan.
     pub(crate) fn from_knobs(knobs: &Knobs) -> Self {
         Self {
-            init: Duration::from_millis(knobs.init_timeout_ms.unwrap_or(10_000)),
-            rpc: Duration::from_millis(knobs.rpc_timeout_ms.unwrap_or(5_000)),
+            init: Duration::from_millis(knobs.clients.init_timeout_ms.unwrap_or(10_000)),
+            rpc: Duration::from_millis(knobs.clients.rpc_timeout_ms.unwrap_or(5_000)),
         }
     }
 }
@@ -73,7 +73,6 @@ const SETUP_TIMEOUT: Duration = Duration::from_secs(5);
 #[derive(Clone)]
 pub(crate) struct Clients {
     plan: Arc<Plan>,
-    knobs: Arc<Knobs>,
     workload: &'static Workload,
     machine: Box<dyn Machine>,
     timeouts: Timeouts,
@@ -248,8 +247,8 @@ impl Clients {
         nodes: Vec<ActorId>,
         first_client: ActorId,
     ) -> Self {
-        let knobs = Arc::new(Knobs::of(plan));
-        let concurrency = knobs.concurrency.unwrap_or(nodes.len() as u64);
+        let knobs = &plan.knobs;
+        let concurrency = knobs.clients.concurrency.unwrap_or(nodes.len() as u64);
         let concurrency = i64::try_from(concurrency).unwrap_or(i64::MAX);
         let (machine, twins) = ((workload.machine)(plan), Twins::from_plan(plan));
         let is_target = |id: &ActorId| {
@@ -261,14 +260,13 @@ impl Clients {
             workload,
             machine,
             plan: Arc::clone(plan),
-            timeouts: Timeouts::from_knobs(&knobs),
+            timeouts: Timeouts::from_knobs(knobs),
             targets,
             twins,
-            matching_replies: matching::required_replies(plan, &knobs),
-            knobs,
+            matching_replies: matching::required_replies(plan, knobs),
             nodes,
             phase: Phase::Init,
-            manual_actions: ManualActions::from_plan(plan).unwrap_or_default(),
+            manual_actions: ManualActions::from_plan(plan),
             main_phase_start: Instant(0),
             manual_clients_count: 0,
             deferred_requests: VecDeque::new(),
@@ -393,7 +391,7 @@ impl Host for Clients {
             }
             HostInput::Synced { .. } => {}
         }
-        if self.knobs.cluster.is_some() && self.workload.has_final {
+        if self.plan.knobs.servers.cluster.is_some() && self.workload.has_final {
             self.copy_operations(at, &out.list[earlier_outputs..]);
         }
         Progress::Quiescent
@@ -404,21 +402,12 @@ impl Host for Clients {
     }
 
     fn amend(&mut self, at: Moment, plan: &Arc<Plan>, out: &mut Outputs) {
-        (self.plan, self.knobs) = (Arc::clone(plan), Arc::new(Knobs::of(plan)));
-        // Errors in the knobs were already reported when the plan was validated.
-        if let Ok(by_hand) = ManualActions::from_plan(plan) {
-            self.schedule_added_actions(at, by_hand, out);
-        }
+        self.plan = Arc::clone(plan);
+        self.schedule_added_actions(at, ManualActions::from_plan(plan), out);
     }
 
-    fn schedule_client_action(
-        &mut self,
-        at: Moment,
-        knob: &str,
-        value: &serde_json::Value,
-        out: &mut Outputs,
-    ) {
-        self.add_manual_action(at, knob, value, out);
+    fn schedule_client_action(&mut self, at: Moment, action: &ClientAction, out: &mut Outputs) {
+        self.add_manual_action(at, action, out);
     }
 
     fn fork(&self) -> Option<Box<dyn Host>> {

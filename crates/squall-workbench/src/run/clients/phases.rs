@@ -118,7 +118,7 @@ impl Clients {
             ClientTimer::ManualRequest(nth) => self.send_manual_request(at, nth, out),
             ClientTimer::LoadChange(nth) => self.apply_load_change(at, nth, out),
             ClientTimer::MainPhaseEnd if self.phase != Phase::Main => out.stale = true,
-            ClientTimer::MainPhaseEnd if self.knobs.safety_only => self.finish(out),
+            ClientTimer::MainPhaseEnd if self.plan.knobs.clients.safety_only => self.finish(out),
             ClientTimer::MainPhaseEnd => {
                 self.phase = Phase::Draining;
                 self.waiting_slot = None;
@@ -144,7 +144,7 @@ impl Clients {
             return;
         }
         let count = self.regular_workers;
-        let is_random = self.knobs.random_clients;
+        let is_random = self.plan.knobs.clients.random_clients;
         let turn = if is_random { draw_key(self.plan.seed, DOMAIN_SLOT, slot, 3) } else { slot };
         let first = usize::try_from(turn % count.max(1) as u64).unwrap_or(0);
         let free = (0..count).map(|i| (first + i) % count).find(|&w| self.has_pipeline_capacity(w));
@@ -179,7 +179,12 @@ impl Clients {
             let is_delayed =
                 |it: &Fault| it.needs_file_hooks() || it.family() == Family::DiskFailure;
             let has_crash_points = || self.plan.faults().any(is_delayed) || self.has_redeploys();
-            self.knobs.cluster.as_ref().is_some_and(|cluster| cluster.power || has_crash_points())
+            self.plan
+                .knobs
+                .servers
+                .cluster
+                .as_ref()
+                .is_some_and(|cluster| cluster.power || has_crash_points())
         };
         let is_down = self.down_nodes.contains(&self.target_node(worker)) && !awaits_write();
         Turn { slot, worker, process: self.workers[worker].process, is_down }
@@ -209,7 +214,8 @@ impl Clients {
         }
         self.phase = Phase::Heal;
         out.list.push(Output::Phase(Told::Heal));
-        if !self.workload.has_final && !self.knobs.progress && !self.plan.has_servers() {
+        if !self.workload.has_final && !self.plan.knobs.clients.progress && !self.plan.has_servers()
+        {
             self.finish(out);
             return;
         }
@@ -237,7 +243,10 @@ impl Clients {
             let slot = self.plan.ops.to + worker as u64;
             let turn = self.worker_turn(worker, slot);
             let mut request = self.machine.last(turn);
-            if request.is_none() && self.plan.has_servers() && self.knobs.operations.is_empty() {
+            if request.is_none()
+                && self.plan.has_servers()
+                && self.plan.knobs.workload.operations.is_empty()
+            {
                 // Every real server must show that it has recovered.
                 request = self.machine.next(turn, &mut slot_random(self.plan.seed, slot));
             }

@@ -30,7 +30,7 @@ impl Clients {
     pub(super) fn has_pipeline_capacity(&self, worker: usize) -> bool {
         let row = &self.workers[worker];
         let open = row.queued.len() as u64 + 1;
-        !row.is_busy || self.knobs.pipeline.is_some_and(|depth| open < depth)
+        !row.is_busy || self.plan.knobs.clients.pipeline.is_some_and(|depth| open < depth)
     }
 
     /// Sends a request from a worker that still has one open.

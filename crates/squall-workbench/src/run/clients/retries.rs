@@ -16,10 +16,10 @@ const BACKOFF_MAX_MS: u64 = 1_000;
 impl Clients {
     /// Returns whether a request may be sent once more.
     pub(super) fn has_retries_left(&self, call: &Call) -> bool {
-        let (f, requested) = (call.request.f, self.knobs.retries);
-        let may_repeat =
-            self.machine.may_repeat(f) || deduplicates_requests(self.workload.name, &self.knobs);
-        let max = match (self.knobs.operation(f), call.purpose) {
+        let (f, requested) = (call.request.f, self.plan.knobs.clients.retries);
+        let may_repeat = self.machine.may_repeat(f)
+            || deduplicates_requests(self.workload.name, &self.plan.knobs);
+        let max = match (self.plan.knobs.operation(f), call.purpose) {
             // Final requests on real servers have their own retries.
             (_, CallPurpose::Operation(worker))
                 if self.workers[worker].is_final && self.plan.has_servers() =>
@@ -78,7 +78,7 @@ impl Clients {
         out: &mut Outputs,
     ) {
         let place = self.targets.iter().position(|&node| node == call.node).unwrap_or(0);
-        let operation = self.knobs.operation(call.request.f);
+        let operation = self.plan.knobs.operation(call.request.f);
         let mut others = self.targets.iter().cycle().skip(place + 1).take(self.targets.len());
         let next = others.find(|it| operation.is_none_or(|op| op.is_sent_to(self.node_name(**it))));
         let call = Call { node: *next.unwrap_or(&call.node), retries: call.retries + 1, ..call };

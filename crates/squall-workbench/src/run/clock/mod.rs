@@ -15,11 +15,11 @@ use squall_terminal::stop;
 use squall_world::{Bounds, End, Finding, OWN_TIME, Plan, ProbeResult, Report};
 
 pub use self::programs::Programs;
+use super::launchers;
 use super::runner::Runner;
 use super::traffic::{Observation, observe};
-use super::{launchers, shim};
 use crate::plan::RunError;
-use crate::plan::generate::{Clock, TrafficSummary, plan_with, plan_with_traffic};
+use crate::plan::generate::{Clock, TrafficSummary, plan_with};
 use crate::plan::settings::{NodeChoice, Settings};
 
 /// A run's clock, and the reason for using real time if that was not requested.
@@ -202,7 +202,7 @@ impl ClockChoice {
             asserts: Vec::new(),
             ..self.apply(settings)
         };
-        let plan = Arc::new(plan_with(&calm, 0, self.clock, &[]));
+        let plan = Arc::new(plan_with(&calm, 0, self.clock, &TrafficSummary::default()));
         // The copies of one launcher have the same addresses, which would hide a dependence on
         // them.
         observe_confirmed(&Runner::new(!self.has_shims, None), &plan)
@@ -318,15 +318,14 @@ impl ClockChoice {
     /// Generates the plan for a seed, with this clock.
     #[must_use]
     pub fn plan(&self, settings: &Settings, seed: u64) -> Plan {
-        plan_with_traffic(&self.apply(settings), seed, self.clock, &self.traffic)
+        plan_with(&self.apply(settings), seed, self.clock, &self.traffic)
     }
 
     /// Returns the settings from which the plans for this timing are generated.
     pub(crate) fn apply(&self, settings: &Settings) -> Settings {
         let mut settings = settings.clone();
-        settings.options.retain(|(name, _)| ![shim::SHIM_KNOB, shim::LAYER_KNOB].contains(name));
-        settings.options.extend(self.uses_layer.then(|| (shim::LAYER_KNOB, true.into())));
-        settings.options.extend(self.has_shims.then(|| (shim::SHIM_KNOB, true.into())));
+        settings.knobs.nodes.layer = self.uses_layer;
+        settings.knobs.nodes.shim = self.has_shims;
         settings
     }
 

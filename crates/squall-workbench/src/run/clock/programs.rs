@@ -4,10 +4,10 @@ use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 use squall_collections::SortedSet;
+use squall_world::knobs::NodeKnobs;
 use squall_world::{Plan, ProbeResult, ProcessSpec};
 
 use crate::plan::RunError;
-use crate::plan::knobs::Knobs;
 use crate::plan::settings::{NodeChoice, Settings};
 use crate::run::launchers::probe_once;
 use crate::run::programs::timer_service_env_var;
@@ -36,7 +36,7 @@ impl Programs {
     /// Returns the programs of a plan.
     #[must_use]
     pub fn from_plan(plan: &Plan) -> Self {
-        let Knobs { bin, bins, args, node_cwd: directory, .. } = Knobs::of(plan);
+        let NodeKnobs { bin, bins, args, node_cwd: directory, .. } = plan.knobs.nodes.clone();
         let args = args.iter().map(Into::into).collect();
         Self {
             paths: bins.into_values().chain(bin).collect(),

@@ -11,7 +11,6 @@ mod timer;
 use squall_node::{Ctx, Launcher, Node, Refusal, Sender};
 use squall_world::{ClockKind, Host, Plan};
 
-use crate::plan::knobs::Knobs;
 use crate::plan::nodes::{NodeSetup, kv::Message};
 
 /// All services. Add new ones at the end, because a run's random draws depend on actor ids.
@@ -96,7 +95,7 @@ fn timer_host(setup: NodeSetup, plan: &Plan) -> Box<dyn Host> {
 }
 
 fn lww_kv_host(setup: NodeSetup, plan: &Plan) -> Box<dyn Host> {
-    let replicas = Knobs::of(plan).lww_replicas.unwrap_or(lww_kv::DEFAULT_REPLICAS);
+    let replicas = plan.knobs.nodes.lww_replicas.unwrap_or(lww_kv::DEFAULT_REPLICAS);
     let replicas = usize::try_from(replicas).unwrap_or(usize::MAX);
     in_process_host(setup, move || lww_kv::LwwKv::new(replicas))
 }

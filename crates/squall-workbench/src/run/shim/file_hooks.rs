@@ -7,8 +7,6 @@
 use squall_world::faults::Fault;
 use squall_world::{ClockKind, MARKS_VARIABLE, Plan, ProcessSpec};
 
-use crate::plan::knobs::Knobs;
-
 /// The functions of package `os` that change files, each with its source file.
 pub(super) const GO_FUNCTIONS: &[(&str, &str)] = &[
     ("os/file.go", "func OpenFile("),
@@ -26,13 +24,13 @@ pub(super) const GO_FUNCTIONS: &[(&str, &str)] = &[
 
 /// Returns whether the programs of a plan get the hooks.
 pub(crate) fn are_needed(plan: &Plan) -> bool {
-    let knobs = Knobs::of(plan);
+    let knobs = &plan.knobs;
     // A torn write needs them only for their marks.
     let is_needed_by = |fault: &Fault| {
         fault.needs_file_hooks() || fault.tears_writes() && plan.marks_checkpoints()
     };
     plan.clock == ClockKind::Virtual
-        && (knobs.file_hooks || knobs.sync_log || plan.faults().any(is_needed_by))
+        && (knobs.nodes.file_hooks || knobs.nodes.sync_log || plan.faults().any(is_needed_by))
 }
 
 /// Makes the hooks, or the system-call layer, mark each checkpoint among the program's messages.

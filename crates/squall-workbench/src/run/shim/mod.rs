@@ -34,14 +34,6 @@ use squall_world::{ClockKind, NetworkPlan, Plan, ProcessSpec, SHIM_VARIABLE};
 pub use self::cache::cache_dir;
 pub use self::go::go_test_variables;
 pub(crate) use self::go::is_go_binary;
-use crate::plan::knobs::Knobs;
-
-/// The knob that runs a plan's programs with a shim, if they can have one.
-pub const SHIM_KNOB: &str = "shim";
-/// The knob that replaces the shims of Go, Python and Node.js with the system-call layer.
-pub const LAYER_KNOB: &str = "layer";
-/// The knob that builds Go source with the race detector, for a run in real time.
-pub const RACE_KNOB: &str = "race_detector";
 
 /// The latency that replaces zero. No real exchange is free, and an endless one would otherwise
 /// keep time from advancing.
@@ -86,11 +78,11 @@ impl LaunchMode {
     }
 
     pub(crate) fn from_plan(plan: &Plan) -> Self {
-        let knobs = Knobs::of(plan);
+        let knobs = &plan.knobs;
         match plan.clock {
-            ClockKind::Virtual if knobs.shim && knobs.layer => Self::Layer,
-            ClockKind::Virtual if knobs.shim => Self::Shim,
-            ClockKind::Wall if knobs.race_detector => Self::RaceDetector,
+            ClockKind::Virtual if knobs.nodes.shim && knobs.nodes.layer => Self::Layer,
+            ClockKind::Virtual if knobs.nodes.shim => Self::Shim,
+            ClockKind::Wall if knobs.nodes.race_detector => Self::RaceDetector,
             ClockKind::Virtual | ClockKind::Wall => Self::Plain,
         }
     }

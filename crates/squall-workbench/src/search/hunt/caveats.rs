@@ -1,13 +1,11 @@
 //! Tells whether a finding goes beyond what Maelstrom, or a Gossip Glomers challenge, would test.
 
-use serde_json::Value;
 use squall_workloads::maelstrom::{self, MaelstromWorkload};
+use squall_world::knobs::{CheckKnobs, NilRead};
 use squall_world::{Plan, Shape};
 
 use super::fault_counts;
 use super::verdict::is_failure;
-use crate::plan::knobs::has_program;
-use crate::verdict::maelstrom::MAELSTROM_CHECKS_KNOB;
 use crate::verdict::results::RunVerdict;
 
 /// A way in which a finding is stricter than Maelstrom or the workload's challenge.
@@ -24,11 +22,11 @@ pub struct Caveat {
 /// other checks.
 pub fn find_caveats(plan: &Plan, recheck: impl Fn(&Plan) -> Option<RunVerdict>) -> Vec<Caveat> {
     let known =
-        maelstrom::find(&plan.workload).filter(|_| has_program(plan) && !plan.has_servers());
+        maelstrom::find(&plan.workload).filter(|_| plan.has_program() && !plan.has_servers());
     let Some(known) = known else { return Vec::new() };
-    let passes_with = |knob: &str, value: Value| {
+    let passes_with = |relax: &dyn Fn(&mut CheckKnobs)| {
         let mut lenient = plan.clone();
-        lenient.knobs.insert(knob.to_owned(), value);
+        relax(&mut lenient.knobs.checks);
         recheck(&lenient).is_some_and(|verdict| !is_failure(verdict))
     };
     let mut caveats = Vec::from_iter(fault_caveat(plan, known));
@@ -42,8 +40,9 @@ pub fn find_caveats(plan: &Plan, recheck: impl Fn(&Plan) -> Option<RunVerdict>) 
             let text = "The challenge has a constant latency, which keeps messages in order.";
             add(text.to_owned(), "--latency-dist constant".to_owned());
         }
-        if let Some(model) =
-            challenge.model.filter(|it| passes_with("consistency_models", (*it).into()))
+        if let Some(model) = challenge
+            .model
+            .filter(|it| passes_with(&|checks| checks.consistency_models = Some((*it).to_owned())))
         {
             add(
                 format!("The challenge requires only {model}."),
@@ -52,9 +51,11 @@ pub fn find_caveats(plan: &Plan, recheck: impl Fn(&Plan) -> Option<RunVerdict>) 
             return caveats;
         }
     }
-    if plan.text_knob("nil_read") == Some("initial") && passes_with("nil_read", "any".into()) {
+    if plan.knobs.checks.nil_read == Some(NilRead::Initial)
+        && passes_with(&|checks| checks.nil_read = Some(NilRead::Any))
+    {
         add("Maelstrom ignores a read of null.".to_owned(), "--nil-read any".to_owned());
-    } else if passes_with(MAELSTROM_CHECKS_KNOB, true.into()) {
+    } else if passes_with(&|checks| checks.maelstrom_checks = true) {
         add("Maelstrom does not check this.".to_owned(), "--maelstrom-checks".to_owned());
     }
     caveats

@@ -9,11 +9,12 @@ use squall_world::{Bounds, CHECKPOINT_BYTES_MAX, End, Plan, World};
 
 use super::Hunt;
 use crate::plan::RunError;
-use crate::plan::knobs::SYNC_LOG_KNOB;
+use crate::plan::settings::Setting;
 use crate::run::programs::process_spec;
 use crate::run::runner::is_debug_log;
 use crate::run::shim::layer;
 use crate::run::sync_log::{self, PowerLoss};
+use crate::search::hunt::Depth;
 
 /// How programs treat their files in a run without faults.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -105,7 +106,8 @@ impl Hunt {
             }
         }
 
-        let adds_power_loss = is_tracked && !self.fixed.faults && !self.fixed.short_runs;
+        let adds_power_loss =
+            is_tracked && !self.settings.is_fixed(Setting::Faults) && self.depth == Depth::Full;
         let usage = match unsynced.into_iter().find(|name| !is_debug_log(name)) {
             _ if !adds_power_loss => SyncUsage::Unknown,
             Some(name) if !has_syncs => SyncUsage::NeverSynced(name),
@@ -116,7 +118,7 @@ impl Hunt {
 
     fn plan_that_logs_syncs(&self) -> Arc<Plan> {
         let mut plan = self.calibration_plan();
-        plan.knobs.insert(SYNC_LOG_KNOB.to_owned(), true.into());
+        plan.knobs.nodes.sync_log = true;
         Arc::new(plan)
     }
 }

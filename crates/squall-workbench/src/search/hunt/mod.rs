@@ -55,18 +55,18 @@ use self::tiny::StepList;
 use crate::plan::RunError;
 use crate::plan::generate::{Clock, TrafficSummary};
 use crate::plan::server_faults::POWER;
-use crate::plan::settings::Settings;
+use crate::plan::settings::{Setting, Settings};
 use crate::run::clock::{ClockChoice, describe_real_clock_use, findings, observe_confirmed};
 use crate::run::programs::process_spec;
 use crate::run::runner::{Runner, is_debug_log};
-use crate::run::shim::{self, LaunchMode};
+use crate::run::shim::LaunchMode;
 use crate::run::traffic::Observation;
 use crate::search::minimize::count_operations;
 use crate::verdict::check::{CheckedRun, check_run_without_minimizing};
 use crate::verdict::results::RunVerdict;
 
 pub use self::caveats::{Caveat, find_caveats};
-pub use self::plans::{FixedSettings, fault_counts, with_usual_ending};
+pub use self::plans::{Depth, fault_counts, with_usual_ending};
 pub use self::search::Limits;
 pub use self::shrink::ShrunkFinding;
 pub use self::stalls::SilentNode;
@@ -74,7 +74,6 @@ pub use self::tiny::TinyRuns;
 pub use self::unreached::CodeBlock;
 pub use self::verdict::{DismissalReason, FunctionOutcomes};
 pub use crate::run::runner::has_stored_data;
-pub use crate::verdict::maelstrom::MAELSTROM_CHECKS_KNOB;
 
 /// One run in this many, starting with the first, has a light load and no faults.
 const BASELINE_INTERVAL: u64 = 100;
@@ -95,7 +94,7 @@ pub struct Hunt {
     settings: Settings,
     /// The caller's node. Released programs may rely on a hunt being unwind safe.
     own_node: AssertUnwindSafe<Option<Launcher>>,
-    fixed: FixedSettings,
+    depth: Depth,
     clock: Clock,
     /// How `clock` was chosen, if the hunt may fall back to another.
     clock_choice: ClockChoice,
@@ -202,18 +201,18 @@ impl Hunt {
     /// If the nodes cannot be run.
     pub fn new(
         settings: Settings,
-        fixed: FixedSettings,
+        depth: Depth,
         clock: Clock,
         seed: u64,
     ) -> Result<Self, RunError> {
-        Self::with_own_node(settings, None, fixed, clock, seed)
+        Self::with_own_node(settings, None, depth, clock, seed)
     }
 
     /// Like [`Hunt::new`], but with the caller's node if there is one.
     pub(crate) fn with_own_node(
         settings: Settings,
         own_node: Option<Launcher>,
-        fixed: FixedSettings,
+        depth: Depth,
         clock: Clock,
         seed: u64,
     ) -> Result<Self, RunError> {
@@ -225,7 +224,7 @@ impl Hunt {
             ignored_files: Vec::new(),
             settings,
             own_node: AssertUnwindSafe(own_node),
-            fixed,
+            depth,
             clock,
             clock_choice: ClockChoice::default(),
             seed,
@@ -383,7 +382,7 @@ impl Hunt {
     /// Returns whether some of the later runs have hundreds of writes before their faults.
     #[must_use]
     pub fn has_long_histories(&self) -> bool {
-        self.uses_virtual_time() && plans::may_direct(self) && !self.fixed.short_runs
+        self.uses_virtual_time() && plans::may_direct(self) && self.depth == Depth::Full
     }
 
     /// Records that the programs use their data directories, so that later runs may restart them.
@@ -422,15 +421,14 @@ impl Hunt {
     /// # Errors
     /// If the nodes cannot be run.
     pub fn rerun_plan(&self, mut plan: Plan) -> Result<Option<HuntFinding>, RunError> {
-        let has_other_size = self.fixed.nodes && plan.nodes != self.settings.nodes;
+        let has_other_size =
+            self.settings.is_fixed(Setting::Nodes) && plan.nodes != self.settings.nodes;
         if has_other_size || !fault_counts(&plan).keys().all(|kind| self.allows_fault(kind)) {
             return Ok(None);
         }
         // The program may have gained or lost its need for a shim.
-        let selects_shim = |name: &str| [shim::SHIM_KNOB, shim::LAYER_KNOB].contains(&name);
-        plan.knobs.retain(|name, _| !selects_shim(name));
-        let knob = self.settings.options.iter().filter(|(name, _)| selects_shim(name));
-        plan.knobs.extend(knob.map(|(name, value)| ((*name).to_owned(), value.clone())));
+        plan.knobs.nodes.shim = self.settings.knobs.nodes.shim;
+        plan.knobs.nodes.layer = self.settings.knobs.nodes.layer;
         let plan = Arc::new(plan);
         let runner = self.lease_runner();
         let checked =

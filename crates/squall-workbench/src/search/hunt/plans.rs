@@ -6,22 +6,18 @@ use std::collections::BTreeMap;
 use serde_json::{Value, json};
 use squall_node::Random;
 use squall_world::faults::Family;
-use squall_world::{Edit, EventPlan, HUNT_KNOB, LateDelivery, NetworkPlan, Plan, Shape};
+use squall_world::{Edit, EventPlan, NetworkPlan, Plan, Shape};
 
 use super::Hunt;
 use super::durability::SyncUsage;
 use super::scheduler::Scheduler;
-use super::scope::{RunScope, has_option, node_profile};
+use super::scope::{RunScope, node_profile};
 use super::strategy::Strategy;
-use crate::plan::generate::{Clock, TrafficSummary, plan_with_traffic};
-use crate::plan::knobs::{
-    FILE_HOOKS_KNOB, HASH_SEED_KNOB, PROGRESS_KNOB, SAFETY_ONLY_KNOB, SYNC_LOG_KNOB,
-};
-use crate::plan::manual::ASKS;
+use crate::plan::generate::{Clock, TrafficSummary, plan_with};
 use crate::plan::server_faults::{KILL_BETWEEN_WRITES, POWER};
-use crate::plan::settings::{NodeChoice, Settings};
+use crate::plan::settings::{NodeChoice, Setting, Settings};
 use crate::plan::workloads::descriptor;
-use crate::run::{services, shim};
+use crate::run::services;
 use crate::verdict::fault_spans::fault_name;
 use crate::verdict::progress::{BASELINE_MS, BASELINE_RATE};
 
@@ -66,22 +62,15 @@ const STRESS_MS: u64 = 2_000;
 const STRESS_RATE_MAX: u64 = 100;
 const STRESS_CLIENTS_FACTOR: u64 = 4;
 
-/// The settings that the user has chosen, and that a hunt therefore does not vary.
-#[derive(Clone, Copy, Debug, Default)]
-#[non_exhaustive]
-#[expect(missing_docs, reason = "the fields are named after the settings")]
-pub struct FixedSettings {
-    pub nodes: bool,
-    pub rate: bool,
-    pub time_limit: bool,
-    pub latency: bool,
-    pub concurrency: bool,
-    pub faults: bool,
-    pub fault_interval: bool,
-    pub recovery: bool,
-    /// Whether to leave out episodes, the search for stalls, and the faults of services and power.
-    /// A lesson's check must be quick, and may have only the faults that its text names.
-    pub short_runs: bool,
+/// The kinds of run that a hunt includes.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Depth {
+    /// All kinds.
+    #[default]
+    Full,
+    /// No episodes, no search for stalls, and no faults of services or power. A lesson's check must
+    /// be quick, and may have only the faults that its text names.
+    ShortRuns,
 }
 
 pub(super) fn pick<T: Copy>(random: &mut Random, choices: &[T]) -> T {
@@ -103,12 +92,14 @@ pub fn fault_counts(plan: &Plan) -> BTreeMap<String, u64> {
 /// If a plan ends with its main phase, returns the plan that goes on to the final requests.
 #[must_use]
 pub fn with_usual_ending(plan: &Plan) -> Option<Plan> {
+    if !plan.knobs.clients.safety_only {
+        return None;
+    }
     let mut whole = plan.clone();
-    whole.knobs.remove(SAFETY_ONLY_KNOB)?;
-    if let Some(timeout) =
-        whole.knobs.get_mut("rpc_timeout_ms").filter(|it| **it == TINY_TIMEOUT_MS)
-    {
-        *timeout = REACTIVE_TIMEOUT_MS.into();
+    let clients = &mut whole.knobs.clients;
+    clients.safety_only = false;
+    if clients.rpc_timeout_ms == Some(TINY_TIMEOUT_MS) {
+        clients.rpc_timeout_ms = Some(REACTIVE_TIMEOUT_MS);
     }
     Some(whole)
 }
@@ -123,7 +114,7 @@ pub(super) fn message_fault_kinds(plan: &Plan) -> Vec<&'static str> {
         Edit::Repeat(_) => "dup",
         Edit::Delay(_) | Edit::Hold(_) | Edit::Deliver(_) => "delay",
     });
-    let late = LateDelivery::from_plan(plan).unwrap_or_default();
+    let late = &plan.knobs.late;
     edits.chain(late.iter().map(|late| if late.copy { "dup" } else { "delay" })).collect()
 }
 
@@ -133,12 +124,14 @@ fn may_react(hunt: &Hunt) -> bool {
 
 /// Returns whether a scheduler may choose the requests and faults of a run.
 pub(super) fn may_direct(hunt: &Hunt) -> bool {
-    let Hunt { settings, fixed, .. } = hunt;
-    let has_fixed_timing = fixed.rate || fixed.time_limit || fixed.latency || fixed.fault_interval;
+    let Hunt { settings, .. } = hunt;
+    let timing = [Setting::Rate, Setting::TimeLimit, Setting::Latency, Setting::FaultInterval];
+    let has_fixed_timing = timing.into_iter().any(|setting| settings.is_fixed(setting));
     node_profile(settings).only_faults.is_none()
         && !hunt.faults.is_empty()
         && !has_fixed_timing
-        && !["pipeline", "byzantine"].iter().any(|name| has_option(settings, name))
+        && settings.knobs.clients.pipeline.is_none()
+        && settings.knobs.nodes.byzantine == 0
 }
 
 /// Returns whether a run may decide the fate of each message. Many of them never arrive in it.
@@ -175,13 +168,13 @@ pub(super) fn choose_scheduler(
 /// Returns the settings with a cluster of `size` nodes, unless the user has chosen the nodes.
 fn settings_for_size(scope: &RunScope<'_>, size: usize, clients_factor: u64) -> Settings {
     let (hunt, mut settings) = (scope.hunt, scope.hunt.settings.clone());
-    if !hunt.fixed.nodes {
+    if !hunt.settings.is_fixed(Setting::Nodes) {
         // Programs may rely on the names that `--node-count` gives.
         let numbers = usize::from(!settings.has_program())..;
         let size = scope.challenge.map_or(size, |challenge| challenge.nodes);
         settings.nodes = numbers.take(size).map(|number| format!("n{number}")).collect();
     }
-    if !hunt.fixed.concurrency {
+    if !hunt.settings.is_fixed(Setting::Concurrency) {
         let factor = if node_profile(&settings).measures_throughput { 1 } else { clients_factor };
         let usual = settings.workload.concurrency_per_node * settings.nodes.len() as u64;
         settings.concurrency = usual * factor;
@@ -190,16 +183,15 @@ fn settings_for_size(scope: &RunScope<'_>, size: usize, clients_factor: u64) -> 
 }
 
 fn generate_plan(hunt: &Hunt, settings: &Settings, seed: u64, traffic: &TrafficSummary) -> Plan {
-    let mut plan = plan_with_traffic(settings, seed, hunt.clock, traffic);
+    let mut plan = plan_with(settings, seed, hunt.clock, traffic);
     let has_hooks =
         settings.has_program() && hunt.faults.iter().any(|fault| fault.waits_for_write());
-    let switches = [HUNT_KNOB].iter().chain(node_profile(settings).hunt_knobs);
-    for knob in switches.chain(has_hooks.then_some(&FILE_HOOKS_KNOB)) {
-        plan.knobs.insert((*knob).to_owned(), true.into());
-    }
+    plan.knobs.hunt = true;
+    plan.knobs.nodes.file_hooks |= has_hooks;
+    (node_profile(settings).intensify)(&mut plan.knobs.workload);
     if settings.has_program() {
         // A fork server cannot change Python's hash seed between runs.
-        plan.knobs.insert(HASH_SEED_KNOB.to_owned(), (hunt.seed & u64::from(u32::MAX)).into());
+        plan.knobs.nodes.hash_seed = u32::try_from(hunt.seed & u64::from(u32::MAX)).ok();
     }
     if hunt.sync_usage == SyncUsage::Synced {
         add_power_loss(&mut plan);
@@ -209,12 +201,12 @@ fn generate_plan(hunt: &Hunt, settings: &Settings, seed: u64, traffic: &TrafficS
 
 /// Turns the kills of most plans into power losses. All get the hooks, so they can share launchers.
 fn add_power_loss(plan: &mut Plan) {
-    plan.knobs.insert(SYNC_LOG_KNOB.to_owned(), true.into());
+    plan.knobs.nodes.sync_log = true;
     if plan.seed.is_multiple_of(PLAIN_KILL_INTERVAL) {
         return;
     }
 
-    plan.knobs.insert(POWER.to_owned(), true.into());
+    plan.knobs.nodes.power = true;
     let is_kill = |what: &str| ["kill", KILL_BETWEEN_WRITES].contains(&what);
     for kill in plan.events.iter_mut().filter(|event| is_kill(&event.what)) {
         kill.words.insert(POWER.to_owned(), true.into());
@@ -223,13 +215,11 @@ fn add_power_loss(plan: &mut Plan) {
 
 /// Concentrates the requests of some runs on fewer keys and values, which makes them collide.
 fn vary_requests(settings: &mut Settings, seed: u64, key_counts: &[Option<u64>]) {
-    const OPTION: &str = "key_count";
-    let count = pick(&mut Random::new(seed), key_counts);
-    if settings.workload.options.contains(&OPTION) && !has_option(settings, OPTION) {
-        settings.options.extend(count.map(|count| (OPTION, count.into())));
+    let Some(count) = pick(&mut Random::new(seed), key_counts) else { return };
+    if settings.workload.options.contains(&"key_count") {
+        settings.knobs.workload.key_count.get_or_insert(count);
     }
-    let knob = node_profile(settings).edge_values_knob.filter(|_| count.is_some());
-    settings.options.extend(knob.map(|knob| (knob, true.into())));
+    (node_profile(settings).prefer_edge_values)(&mut settings.knobs.workload);
 }
 
 pub(super) fn calibration_plan(hunt: &Hunt) -> Plan {
@@ -288,7 +278,7 @@ pub(super) fn tiny_plan(scope: &RunScope<'_>, seed: u64, random: &mut Random) ->
     let mut settings = settings_for_size(scope, pick(random, TINY_SIZES), TINY_CLIENTS_FACTOR);
     vary_requests(&mut settings, seed, TINY_KEY_COUNTS);
     let mut plan = directed_plan(scope.hunt, settings, seed, TINY_TIMEOUT_MS);
-    plan.knobs.insert(SAFETY_ONLY_KNOB.to_owned(), true.into());
+    plan.knobs.clients.safety_only = true;
     plan
 }
 
@@ -302,17 +292,17 @@ fn directed_plan(hunt: &Hunt, settings: Settings, seed: u64, timeout_ms: u64) ->
     };
     let mut plan = generate_plan(hunt, &settings, seed, &TrafficSummary::default());
     plan.network = NetworkPlan { latency_us: REACTIVE_LATENCY_US, dist: Shape::Constant };
-    plan.knobs.insert(ASKS.to_owned(), json!([]));
+    plan.knobs.clients.asks = Some(Vec::new());
     plan
 }
 
 /// Returns a plan with a light load and no faults, in which every request must be answered.
 pub(super) fn baseline_plan(scope: &RunScope<'_>, seed: u64) -> Plan {
     let (hunt, mut settings) = (scope.hunt, settings_for_size(scope, CLUSTER_SIZES[0], 1));
-    if !hunt.fixed.rate {
+    if !hunt.settings.is_fixed(Setting::Rate) {
         settings.rate_millionths = BASELINE_RATE * 1_000_000;
     }
-    if !hunt.fixed.time_limit {
+    if !hunt.settings.is_fixed(Setting::TimeLimit) {
         settings.time_limit_ms = BASELINE_MS.max(node_profile(&settings).seconds[0] * 1_000);
     }
     generate_plan(hunt, &settings, seed, &TrafficSummary::default())
@@ -323,11 +313,11 @@ pub(super) fn partition_plan(hunt: &Hunt, seed: u64) -> Plan {
     let mut settings = settings_for_size(&RunScope::for_run(hunt, 0), CLUSTER_SIZES[0], 1);
     settings.faults.extend(hunt.faults.iter().filter(|fault| fault.name == "partition"));
     let profile = node_profile(&settings);
-    if !hunt.fixed.rate {
+    if !hunt.settings.is_fixed(Setting::Rate) {
         let highest = profile.rates.iter().max().copied().unwrap_or(PARTITION_RUN_RATE);
         settings.rate_millionths = PARTITION_RUN_RATE.min(highest) * 1_000_000;
     }
-    if !hunt.fixed.time_limit {
+    if !hunt.settings.is_fixed(Setting::TimeLimit) {
         settings.time_limit_ms = PARTITION_RUN_MS.max(profile.seconds[0] * 1_000);
     }
     generate_plan(hunt, &settings, seed, &TrafficSummary::default())
@@ -337,14 +327,14 @@ pub(super) fn stress_plan(hunt: &Hunt) -> Plan {
     let scope = RunScope::for_run(hunt, 0);
     let mut settings = settings_for_size(&scope, CLUSTER_SIZES[0], STRESS_CLIENTS_FACTOR);
     let rates = node_profile(&settings).rates;
-    if !hunt.fixed.rate {
+    if !hunt.settings.is_fixed(Setting::Rate) {
         settings.rate_millionths = rates.iter().max().map_or(0, |it| *it.min(&STRESS_RATE_MAX));
         settings.rate_millionths *= 1_000_000;
     }
     (settings.time_limit_ms, settings.asserts) = (STRESS_MS, Vec::new());
-    settings.options.retain(|(name, _)| *name != shim::SHIM_KNOB);
-    let mut plan = plan_with_traffic(&settings, hunt.seed, Clock::Wall, &TrafficSummary::default());
-    plan.knobs.insert(HUNT_KNOB.to_owned(), true.into());
+    settings.knobs.nodes.shim = false;
+    let mut plan = plan_with(&settings, hunt.seed, Clock::Wall, &TrafficSummary::default());
+    plan.knobs.hunt = true;
     // Handlers overlap only if their messages arrive together, as they do after a pause.
     for (id, node) in (1..).zip(&plan.nodes).filter(|_| hunt.allows_fault("pause")) {
         let period_us = STRESS_MS * 1_000 / (plan.nodes.len() as u64 + 1);
@@ -371,23 +361,25 @@ pub(super) fn ordinary_plan(scope: &RunScope<'_>, seed: u64, random: &mut Random
         if profile.measures_throughput && !is_calm { &profile.rates[..2] } else { profile.rates };
     vary_load(hunt, &mut settings, rates, random);
     vary_requests(&mut settings, seed, KEY_COUNTS);
-    if !hunt.fixed.latency {
+    if !hunt.settings.is_fixed(Setting::Latency) {
         settings.latency_ms = pick(random, LATENCIES_MS);
-        if !has_option(&settings, "pipeline") && scope.challenge.is_none() {
+        if settings.knobs.clients.pipeline.is_none() && scope.challenge.is_none() {
             settings.dist = pick(random, &Shape::ALL);
         }
     }
     if !is_calm {
         settings.faults = scope.faults.clone();
         // By default, the faults of services have runs of their own.
-        settings.faults.retain(|fault| hunt.fixed.faults || !fault.affects_services());
+        settings
+            .faults
+            .retain(|fault| hunt.settings.is_fixed(Setting::Faults) || !fault.affects_services());
         random.shuffle(&mut settings.faults);
         let crash = settings.faults.iter().copied().rfind(|it| it.family() == Family::Crash);
         settings.faults.truncate(pick(random, &[1, 2, 2, 3, 4, 6]));
         // Restarts expose more than any one of the many network faults.
         settings.faults.extend(crash.filter(|_| random.below(3) == 0));
     }
-    if !hunt.fixed.fault_interval && random.below(2) == 0 {
+    if !hunt.settings.is_fixed(Setting::FaultInterval) && random.below(2) == 0 {
         settings.fault_interval_ms = pick(random, profile.fault_intervals_ms);
     }
     let mut plan = generate_plan(hunt, &settings, seed, &hunt.traffic);
@@ -413,20 +405,20 @@ pub(super) fn services_plan(scope: &RunScope<'_>, seed: u64, random: &mut Random
 
 /// Adds final requests that must be answered, unless the user wants only Maelstrom's checks.
 fn request_progress(settings: &Settings, plan: &mut Plan) {
-    if !has_option(settings, crate::verdict::maelstrom::MAELSTROM_CHECKS_KNOB) {
-        plan.knobs.insert(PROGRESS_KNOB.to_owned(), true.into());
+    if !settings.knobs.checks.maelstrom_checks {
+        plan.knobs.clients.progress = true;
     }
 }
 
 fn vary_load(hunt: &Hunt, settings: &mut Settings, rates: &[u64], random: &mut Random) {
     let profile = node_profile(settings);
     let is_built_in = settings.is_built_in();
-    if !hunt.fixed.time_limit {
+    if !hunt.settings.is_fixed(Setting::TimeLimit) {
         let longest = if is_built_in { !0 } else { PROGRAM_SECONDS_MAX.max(profile.seconds[0]) };
         let seconds: Vec<_> = profile.seconds.iter().copied().filter(|it| *it <= longest).collect();
         settings.time_limit_ms = pick(random, &seconds) * 1_000;
     }
-    if !hunt.fixed.rate {
+    if !hunt.settings.is_fixed(Setting::Rate) {
         let highest = OPERATIONS_MAX[usize::from(is_built_in)] * 1_000 / settings.time_limit_ms;
         let rate = pick(random, rates).min(highest).max(rates[0]);
         settings.rate_millionths = rate * 1_000_000;
@@ -435,7 +427,7 @@ fn vary_load(hunt: &Hunt, settings: &mut Settings, rates: &[u64], random: &mut R
     if let NodeChoice::Embedded(node) = settings.node
         && descriptor(node.workload).is_some_and(|it| it.deduplicating.contains(&node.name))
         && is_built_in
-        && !has_option(settings, "pipeline")
+        && settings.knobs.clients.pipeline.is_none()
         && settings.retries == 0
     {
         settings.retries = pick(random, &[0, 0, 2]);

@@ -8,7 +8,7 @@ use squall_world::{Plan, RecordKind};
 
 use super::scope::RunScope;
 use super::verdict::is_failure;
-use super::{FixedSettings, Hunt, HuntRun, Limits, plans};
+use super::{Depth, Hunt, HuntRun, Limits, plans};
 use crate::plan::RunError;
 use crate::plan::settings::Settings;
 use crate::run::clock::ClockChoice;
@@ -23,11 +23,11 @@ impl Hunt {
     /// Like [`Hunt::new`], but falls back to shims or to real time if the programs need that.
     pub fn with_clock_choice(
         settings: &Settings,
-        fixed: FixedSettings,
+        depth: Depth,
         clock_choice: ClockChoice,
         seed: u64,
     ) -> Result<Self, RunError> {
-        let hunt = Self::new(clock_choice.apply(settings), fixed, clock_choice.clock, seed)?;
+        let hunt = Self::new(clock_choice.apply(settings), depth, clock_choice.clock, seed)?;
         let mut hunt = Self { clock_choice, ..hunt };
         match hunt.real_time_reason.take() {
             Some(why) => hunt.fall_back(why),
@@ -39,7 +39,7 @@ impl Hunt {
     /// its own.
     pub fn fall_back(&self, why: String) -> Result<Self, RunError> {
         let next = self.clock_choice.fallback(&self.settings, why)?.unwrap_or_default();
-        Self::with_clock_choice(&self.settings, self.fixed, next, self.seed)
+        Self::with_clock_choice(&self.settings, self.depth, next, self.seed)
     }
 
     /// Returns the choice of clock of a hunt from [`Hunt::with_clock_choice`].

@@ -17,6 +17,7 @@ use super::{
     verdict,
 };
 use crate::plan::RunError;
+use crate::plan::settings::Setting;
 use crate::plan::workloads::has_final_phase;
 use crate::run::runner::Runner;
 use crate::search::sweep::distinct_exceptions;
@@ -193,7 +194,10 @@ impl Hunt {
         schedule: &dyn Fn(&mut RunController<'_>),
     ) -> Result<PerformedRun, RunError> {
         let mut hurried = Plan::clone(base_plan);
-        if self.settings.has_program() && !self.fixed.recovery && has_final_phase(base_plan) {
+        if self.settings.has_program()
+            && !self.settings.is_fixed(Setting::Recovery)
+            && has_final_phase(base_plan)
+        {
             hurried.phases.recovery_ms = hurried.phases.recovery_ms.min(SHORT_RECOVERY_MS);
         }
         let ended = runner.run(&Arc::new(hurried), self.bounds(), |world| {

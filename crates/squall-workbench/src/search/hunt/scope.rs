@@ -6,7 +6,8 @@ use squall_workloads::profiles::{Profile, find_profile};
 use squall_world::faults::{self, FAULTS, Fault, HuntedOn};
 
 use super::Hunt;
-use crate::plan::settings::{NodeChoice, Settings};
+use crate::plan::settings::{NodeChoice, Setting, Settings};
+use crate::search::hunt::Depth;
 
 /// The number of runs at the start of a hunt that stay within the workload's challenge.
 pub(super) const CHALLENGE_RUNS: u64 = 16;
@@ -26,7 +27,9 @@ impl<'h> RunScope<'h> {
     /// Returns the scope of a run. A solution's author wants to know first whether it solves its
     /// challenge.
     pub(super) fn for_run(hunt: &'h Hunt, number: u64) -> Self {
-        let is_first = number < CHALLENGE_RUNS && hunt.settings.has_program() && !hunt.fixed.faults;
+        let is_first = number < CHALLENGE_RUNS
+            && hunt.settings.has_program()
+            && !hunt.settings.is_fixed(Setting::Faults);
         let known = maelstrom::find(hunt.settings.workload.name).filter(|_| is_first);
         let mut scope =
             Self { challenge: known.and_then(|it| it.challenge.as_ref()), ..Self::whole(hunt) };
@@ -47,15 +50,11 @@ pub(super) fn node_profile(settings: &Settings) -> &'static Profile {
     find_profile(settings.workload.name, node)
 }
 
-pub(super) fn has_option(settings: &Settings, name: &str) -> bool {
-    settings.options.iter().any(|(known, _)| *known == name)
-}
-
 /// Returns the kinds of fault that the user, the workload and the nodes all allow.
 pub(super) fn allowed_faults(hunt: &Hunt) -> Vec<&'static Fault> {
     let (settings, profile) = (&hunt.settings, node_profile(&hunt.settings));
     let mut kinds = settings.faults.clone();
-    if !hunt.fixed.faults {
+    if !hunt.settings.is_fixed(Setting::Faults) {
         let may_crash = !profile.optional_faults.contains(&"kill");
         let is_default = |fault: &&Fault| match fault.hunted_on() {
             HuntedOn::AnyNode => true,
@@ -65,7 +64,7 @@ pub(super) fn allowed_faults(hunt: &Hunt) -> Vec<&'static Fault> {
             }
             HuntedOn::BuiltInNodes => settings.is_built_in(),
             HuntedOn::ServiceClients => {
-                hunt.uses_services && !settings.is_built_in() && !hunt.fixed.short_runs
+                hunt.uses_services && !settings.is_built_in() && hunt.depth == Depth::Full
             }
             _ => false,
         };
@@ -77,6 +76,6 @@ pub(super) fn allowed_faults(hunt: &Hunt) -> Vec<&'static Fault> {
         let listed = || only.iter().filter_map(|name| faults::find(name));
         kinds.retain(|kind| listed().any(|it| it.family() == kind.family()));
     }
-    kinds.retain(|kind| !has_option(settings, "pipeline") || !kind.breaks_message_order());
+    kinds.retain(|kind| settings.knobs.clients.pipeline.is_none() || !kind.breaks_message_order());
     kinds
 }

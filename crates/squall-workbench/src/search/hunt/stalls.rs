@@ -10,15 +10,15 @@ use squall_workload::CRASH;
 use squall_world::{End, Plan};
 
 use super::guide::SEED_RUNS;
-use super::scope::has_option;
 use super::strategy::Strategy;
 use super::verdict::is_failure;
-use super::{Hunt, MAELSTROM_CHECKS_KNOB, ShouldStop};
+use super::{Hunt, ShouldStop};
 use crate::plan::RunError;
-use crate::plan::knobs::PROGRESS_KNOB;
+use crate::plan::settings::Setting;
 use crate::plan::workloads::has_final_phase;
 use crate::run::clients::GENEROUS_RECOVERY_MS;
 use crate::run::runner::Runner;
+use crate::search::hunt::Depth;
 use crate::verdict::check::{CheckedRun, check_run_without_minimizing};
 use crate::verdict::requests::is_unanswered;
 
@@ -56,7 +56,8 @@ impl Hunt {
         should_stop: ShouldStop<'_>,
     ) -> Result<Option<Stall>, RunError> {
         let usual_ms = self.settings.recovery_ms;
-        let longest_ms = if self.fixed.recovery { usual_ms } else { GENEROUS_RECOVERY_MS };
+        let longest_ms =
+            if self.settings.is_fixed(Setting::Recovery) { usual_ms } else { GENEROUS_RECOVERY_MS };
         let mut plan = plan.clone();
         let recoveries_ms = if has_final_phase(&plan) {
             if find_silent_node(&plan, checked).is_none() {
@@ -64,7 +65,7 @@ impl Hunt {
             }
             vec![longest_ms]
         } else if self.settings.workload.shows_progress && ends_unserved(&plan, checked) {
-            plan.knobs.insert(PROGRESS_KNOB.to_owned(), true.into());
+            plan.knobs.clients.progress = true;
             vec![usual_ms.min(super::runs::SHORT_RECOVERY_MS), longest_ms]
         } else {
             return Ok(None);
@@ -92,9 +93,9 @@ impl Hunt {
         let has_healed = strategy.has_episodes() || has_final_phase(plan);
         (has_healed || number.is_multiple_of(interval))
             && strategy != Strategy::Tiny
-            && !self.fixed.short_runs
+            && self.depth == Depth::Full
             && !self.settings.is_built_in()
-            && !has_option(&self.settings, MAELSTROM_CHECKS_KNOB)
+            && !self.settings.knobs.checks.maelstrom_checks
     }
 }
 

@@ -10,10 +10,9 @@ use self::Strategy::{
     Branch, Handover, LongHistory, Reactive, Recovery, Scheduled, Services, Tiny,
 };
 use super::guide::SEED_RUNS;
-use super::scope::has_option;
 use super::scope::{CHALLENGE_RUNS, RunScope};
 use super::{BASELINE_INTERVAL, plans};
-use crate::run::shim::LAYER_KNOB;
+use crate::search::hunt::Depth;
 
 /// The positions that each strategy has in every block of runs after the first [`SEED_RUNS`]. A run
 /// of episodes costs as much as five to ten others; decision 014 has the measurements.
@@ -84,7 +83,7 @@ impl Strategy {
 
     /// Returns the strategy that a run is reserved for, if any.
     pub(super) fn reserved(scope: &RunScope<'_>, number: u64) -> Option<Self> {
-        if scope.hunt.fixed.short_runs || number.is_multiple_of(BASELINE_INTERVAL) {
+        if scope.hunt.depth == Depth::ShortRuns || number.is_multiple_of(BASELINE_INTERVAL) {
             return None;
         }
         if !FORCED.is_empty() {
@@ -135,6 +134,6 @@ pub(super) fn tiny_runs_before(scope: &RunScope<'_>, number: u64) -> u64 {
     let position = usize::try_from(number - first).unwrap_or(usize::MAX);
     let later = if number < EARLY_RUNS { EARLY_TINY_RUNS } else { 1 };
     let count = FIRST_TINY_RUNS.get(position).copied().unwrap_or(later);
-    let has_fewer = hunt.fixed.short_runs || has_option(&hunt.settings, LAYER_KNOB);
+    let has_fewer = hunt.depth == Depth::ShortRuns || hunt.settings.knobs.nodes.layer;
     if has_fewer { count / FEWER_TINY_RUNS_ONE_IN } else { count }
 }

@@ -7,14 +7,13 @@ use serde::{Deserialize, Serialize};
 use squall_check::Verdict;
 use squall_history::{Kind, Value};
 use squall_workload::CRASH;
-use squall_workload::operations::OPERATIONS;
 use squall_workloads::profiles::find_profile;
-use squall_world::real::FAIL_ON_ERRORS_KNOB;
 use squall_world::{Bounds, End, Plan, World};
 
 use super::strategy::Strategy;
 use super::{Hunt, HuntRun, TinyRuns};
 use crate::plan::RunError;
+use crate::plan::settings::Setting;
 use crate::plan::workloads::{self, has_final_phase};
 use crate::run::clients::GENEROUS_RECOVERY_MS;
 use crate::run::runner::Runner;
@@ -101,7 +100,7 @@ fn has_read_data(plan: &Plan, checked: &CheckedRun) -> Option<bool> {
         let items = value.as_list().map(|items| items.iter().map(size).sum()).or_else(pairs);
         items.unwrap_or_else(|| usize::from(!value.is_nil() && value.as_int() != Some(0)))
     }
-    if plan.knobs.contains_key(OPERATIONS) {
+    if !plan.knobs.workload.operations.is_empty() {
         return None;
     }
     let (f, operations) = (find_profile(&plan.workload, None).read, checked.history.operations());
@@ -132,7 +131,7 @@ impl HuntRun {
         }
         let has_read_data = has_read_data(plan, checked);
         let findings = checked.findings.iter().map(|(finding, _)| finding);
-        let warnings = findings.filter(|_| !plan.has_flag(FAIL_ON_ERRORS_KNOB));
+        let warnings = findings.filter(|_| !plan.knobs.checks.fail_on_errors);
         Self {
             number,
             plan: Arc::clone(plan),
@@ -195,7 +194,7 @@ impl Hunt {
         runner: &Runner,
         plan: &Plan,
     ) -> Result<bool, RunError> {
-        if self.fixed.recovery || !has_final_phase(plan) {
+        if self.settings.is_fixed(Setting::Recovery) || !has_final_phase(plan) {
             return Ok(true);
         }
         let mut generous = plan.clone();

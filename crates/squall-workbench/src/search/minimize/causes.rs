@@ -7,8 +7,7 @@ use squall_world::Plan;
 
 use super::minimizer::Minimizer;
 use super::violation::ViolationKind;
-use crate::plan::knobs::{PROGRESS_KNOB, SAFETY_ONLY_KNOB};
-use crate::plan::manual::{ASKS, ManualActions};
+use crate::plan::manual::ManualActions;
 use crate::verdict::check::CheckedRun;
 
 /// The fields in which a request that is a map names its key.
@@ -131,8 +130,8 @@ pub(super) fn cut_end(trials: &mut Minimizer<'_>) {
     let end_us = ends.min().map(|ns| ns.saturating_sub(trials.main_phase_start_ns) / 1_000 + 1);
 
     trials.try_change(|plan| {
-        plan.knobs.insert(SAFETY_ONLY_KNOB.to_owned(), true.into());
-        plan.knobs.remove(PROGRESS_KNOB);
+        plan.knobs.clients.safety_only = true;
+        plan.knobs.clients.progress = false;
         let Some(end_us) = end_us else { return };
 
         // A response may arrive after the main phase, whose last requests then come too late.
@@ -147,7 +146,7 @@ pub(super) fn cut_end(trials: &mut Minimizer<'_>) {
 
 /// Removes as much as possible of the time before the violation, with its requests and faults.
 pub(super) fn cut_start(trials: &mut Minimizer<'_>) {
-    if !trials.best_plan().knobs.contains_key(ASKS) {
+    if trials.best_plan().knobs.clients.asks.is_none() {
         return;
     }
     let times = proof(trials.violation(), trials.best_run()).into_iter().map(|event| event.time);
@@ -194,8 +193,7 @@ fn remove_start(plan: &mut Plan, cut_us: u64, offset_us: u64) {
 }
 
 fn update_actions(plan: &mut Plan, update: impl FnOnce(&mut ManualActions)) {
-    if let Ok(mut actions) = ManualActions::from_plan(plan) {
-        update(&mut actions);
-        actions.write_to(plan);
-    }
+    let mut actions = ManualActions::from_plan(plan);
+    update(&mut actions);
+    actions.write_to(plan);
 }

@@ -1,17 +1,17 @@
 //! Rewrites parts of a plan so that they can be removed one by one: the load as single requests,
 //! and random message faults as single messages.
 
-use serde_json::json;
 use squall_collections::SortedMap;
 use squall_node::ActorId;
 use squall_world::faults::{Family, Fault};
 use squall_world::{
-    Edit, EventPlan, LATE_DELIVERIES_KNOB, LateDelivery, MessageDelay, MessageSelector,
-    Observation, Plan, RecordKind, Stage, World,
+    Edit, EventPlan, LateDelivery, MessageDelay, MessageSelector, Observation, Plan, RecordKind,
+    Stage, World,
 };
 
-use crate::plan::knobs::Knobs;
-use crate::plan::manual::{ASKS, ManualRequest, SLOT_FUNCTION};
+use squall_world::knobs::ManualRequest;
+
+use crate::plan::manual::SLOT_FUNCTION;
 
 /// What a plan's random parts turned out to be in its run.
 #[derive(Debug, Default)]
@@ -62,7 +62,7 @@ impl ExplicitParts {
     /// Ties each request to its time and its worker. Otherwise a request goes to the next idle
     /// worker, so removing one that never gets a response moves the later ones to other nodes.
     pub(super) fn pin_requests(&self, plan: &mut Plan) {
-        let workers = Knobs::of(plan).concurrency.and_then(|it| i64::try_from(it).ok());
+        let workers = plan.knobs.clients.concurrency.and_then(|it| i64::try_from(it).ok());
         let slots = (plan.ops.from..plan.ops.to).filter(|slot| plan.ops.has_slot(*slot));
         let requests =
             self.requests.iter().zip(slots).filter_map(|((at_us, node, process), slot)| {
@@ -70,8 +70,7 @@ impl ExplicitParts {
                 let node = plan.nodes.get(node.index())?.clone();
                 Some(ManualRequest { at_us: *at_us, node, f: SLOT_FUNCTION.to_owned(), args })
             });
-        let requests = json!(requests.collect::<Vec<_>>());
-        plan.knobs.insert(ASKS.to_owned(), requests);
+        plan.knobs.clients.asks = Some(requests.collect());
         (plan.ops.to, plan.ops.only, plan.ops.without) = (plan.ops.from, Vec::new(), Vec::new());
     }
 
@@ -79,10 +78,10 @@ impl ExplicitParts {
     pub(super) fn pin_messages(&self, plan: &mut Plan) {
         plan.events.retain(|event| !is_window(event));
         plan.edits.extend(self.edits.iter().cloned());
-        let mut late = LateDelivery::from_plan(plan).unwrap_or_default();
+        let mut late = plan.knobs.late.clone();
         late.extend(self.copies.iter().cloned());
         if !late.is_empty() {
-            plan.knobs.insert(LATE_DELIVERIES_KNOB.to_owned(), json!(late));
+            plan.knobs.late = late;
         }
     }
 }

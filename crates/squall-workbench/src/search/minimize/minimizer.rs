@@ -136,7 +136,8 @@ impl<'a> Minimizer<'a> {
                 let shared = self.best.events.iter().zip(&plan.events).take_while(|(a, b)| a == b);
                 let events = self.best.events.iter().take(shared.count() + 1);
                 let is_shared = |at_us: &u64| {
-                    *at_us < plan.phases.main_ms * 1_000 && plan.reseeds() == self.best.reseeds()
+                    *at_us < plan.phases.main_ms * 1_000
+                        && plan.knobs.servers.reseeds == self.best.knobs.servers.reseeds
                 };
                 let times: Vec<_> = events.filter_map(|it| it.at_us).filter(is_shared).collect();
                 let run = executor.run(Plan::clone(plan), &times).ok()?;

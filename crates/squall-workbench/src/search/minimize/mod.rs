@@ -31,7 +31,6 @@ pub use self::passes::minimize_list;
 pub(crate) use self::servers::shrink_on_servers;
 pub(crate) use self::violation::ViolationKind;
 use crate::plan::RunError;
-use crate::plan::knobs::has_program;
 use crate::run::runner::Runner;
 use crate::verdict::check::CheckedRun;
 use crate::verdict::fault_spans;
@@ -188,12 +187,12 @@ pub(crate) fn minimize_with(
     if plan.clock == ClockKind::Wall || plan.has_servers() {
         return Err(MinimizeError::Program);
     }
-    let effort = if has_program(plan) { effort.scaled_for_programs() } else { effort };
+    let effort = if plan.has_program() { effort.scaled_for_programs() } else { effort };
     let breach = ViolationKind::from_run(plan, checked).ok_or(MinimizeError::NotBroken)?;
     if stop.load(Ordering::Relaxed) {
         return Err(MinimizeError::Stopped);
     }
-    let time_limit = has_program(plan).then(|| effort.time_limit_for_programs());
+    let time_limit = plan.has_program().then(|| effort.time_limit_for_programs());
     // Launchers are used only if they reproduce the run exactly.
     let runners =
         [true, false].map(|uses_launchers| Runner::new(uses_launchers, own_node.cloned()));

@@ -3,13 +3,11 @@
 use serde_json::Value;
 use squall_collections::SortedSet;
 use squall_history::{Event, Kind};
-use squall_world::{LATE_DELIVERIES_KNOB, LateDelivery, OpsPlan, Plan, Shape};
+use squall_world::{OpsPlan, Plan, Shape};
 
 use super::explicit::is_window;
 use super::minimizer::Minimizer;
 use super::{Scope, causes};
-use crate::plan::knobs::{Knobs, PROGRESS_KNOB};
-use crate::plan::manual::{ASKS, LOADS_KNOB};
 use crate::plan::workloads::has_final_phase;
 
 /// The number of single messages up to which they are easier to follow than a window of faults.
@@ -39,11 +37,11 @@ pub(super) fn run_hunt_passes(trials: &mut Minimizer<'_>, passes: HuntPasses, sc
     match passes {
         _ if scope == Scope::Faults => minimize_faults(trials),
         HuntPasses::SingleFaults => run_to_fixpoint(trials, |trials| {
-            minimize_knob(trials, LATE_DELIVERIES_KNOB);
+            minimize_late_deliveries(trials);
             minimize_edits(trials);
             minimize_events(trials);
         }),
-        HuntPasses::All if Knobs::of(trials.best_plan()).asks.is_some() => {
+        HuntPasses::All if trials.best_plan().knobs.clients.asks.is_some() => {
             minimize_final_phase(trials);
             trials.try_change(|plan| plan.network.dist = Shape::Constant);
             remove_parts(trials);
@@ -81,7 +79,7 @@ pub(super) fn run_hunt_passes(trials: &mut Minimizer<'_>, passes: HuntPasses, sc
 fn replace_windows(trials: &mut Minimizer<'_>) {
     let has_windows = trials.best_plan().events.iter().any(is_window);
     let Some(parts) = has_windows.then(|| trials.observe_best()).flatten() else { return };
-    let late = |plan: &Plan| LateDelivery::from_plan(plan).map_or(0, |all| all.len());
+    let late = |plan: &Plan| plan.knobs.late.len();
     trials.try_pass(
         |trials| {
             if trials.try_change(|plan| parts.pin_messages(plan)) {
@@ -197,20 +195,20 @@ fn try_counterexample_only(trials: &mut Minimizer<'_>) {
     let slots: Vec<u64> = proof.iter().filter_map(|nth| slots.get(*nth).copied()).collect();
     if !slots.is_empty() {
         trials.try_change(|plan| restrict_to_slots(&mut plan.ops, &slots));
-    } else if let Some(Value::Array(all)) = plan.knobs.get(ASKS) {
+    } else if let Some(all) = &plan.knobs.clients.asks {
         let requests = proof.iter().filter_map(|nth| all.get(*nth).cloned()).collect();
-        trials.try_change(|plan| drop(plan.knobs.insert(ASKS.to_owned(), requests)));
+        trials.try_change(|plan| plan.knobs.clients.asks = Some(requests));
     }
 }
 
 /// Removes the final requests and shortens the recovery time, unless they are needed to expose the
 /// violation.
 fn minimize_final_phase(trials: &mut Minimizer<'_>) {
-    if Knobs::of(trials.best_plan()).progress {
-        trials.try_change(|plan| drop(plan.knobs.remove(PROGRESS_KNOB)));
+    if trials.best_plan().knobs.clients.progress {
+        trials.try_change(|plan| plan.knobs.clients.progress = false);
     }
     // In a hunt, a shorter recovery could replace the violation with a false alarm.
-    if has_final_phase(trials.best_plan()) && !Knobs::of(trials.best_plan()).hunt {
+    if has_final_phase(trials.best_plan()) && !trials.best_plan().knobs.hunt {
         let longest = trials.best_plan().phases.recovery_ms;
         let mut shorter = [1_000, 2_000, 5_000].into_iter().filter(|ms| *ms < longest);
         shorter.find(|ms| trials.try_change(|plan| plan.phases.recovery_ms = *ms));
@@ -267,17 +265,21 @@ fn minimize_operations(trials: &mut Minimizer<'_>) {
 
 /// Minimizes manual requests, load changes and late deliveries.
 fn minimize_manual_actions(trials: &mut Minimizer<'_>) {
-    for knob in [ASKS, LOADS_KNOB, LATE_DELIVERIES_KNOB] {
-        minimize_knob(trials, knob);
-    }
-}
-
-fn minimize_knob(trials: &mut Minimizer<'_>, knob: &str) {
-    if let Some(Value::Array(all)) = trials.best_plan().knobs.get(knob).cloned() {
-        minimize_list(all, |rest| {
-            trials.try_change(|plan| drop(plan.knobs.insert(knob.to_owned(), rest.into())))
+    if let Some(requests) = trials.best_plan().knobs.clients.asks.clone() {
+        minimize_list(requests, |rest| {
+            trials.try_change(|plan| plan.knobs.clients.asks = Some(rest.to_vec()))
         });
     }
+    minimize_list(trials.best_plan().knobs.clients.loads.clone(), |rest| {
+        trials.try_change(|plan| plan.knobs.clients.loads = rest.to_vec())
+    });
+    minimize_late_deliveries(trials);
+}
+
+fn minimize_late_deliveries(trials: &mut Minimizer<'_>) {
+    minimize_list(trials.best_plan().knobs.late.clone(), |rest| {
+        trials.try_change(|plan| plan.knobs.late = rest.to_vec())
+    });
 }
 
 fn restrict_to_slots(ops: &mut OpsPlan, slots: &[u64]) {

@@ -2,14 +2,13 @@
 //!
 //! Each request is first pinned to its time and its client, so that the others do not move.
 
-use serde_json::json;
 use squall_history::{Event, Kind, Process};
 use squall_world::Plan;
+use squall_world::knobs::ManualRequest;
 
 use super::minimizer::Minimizer;
 use super::passes::minimize_list;
-use crate::plan::knobs::Knobs;
-use crate::plan::manual::{ASKS, LOADS_KNOB, ManualActions, ManualRequest, SLOT_FUNCTION};
+use crate::plan::manual::SLOT_FUNCTION;
 
 /// The number of runs that may be spent on the requests that the violation does not name.
 const RUNS_MAX: u32 = 60;
@@ -25,7 +24,7 @@ pub(super) fn keep_suspects(trials: &mut Minimizer<'_>) {
     let chosen = Vec::from_iter(suspects.iter().filter_map(|nth| requests.get(*nth).cloned()));
     let Some(&last) = suspects.last().filter(|last| **last < requests.len()) else { return };
     // The other party to a race is usually in progress at the same time.
-    let clients = Knobs::of(trials.best_plan()).concurrency.and_then(|it| it.try_into().ok());
+    let clients = trials.best_plan().knobs.clients.concurrency.and_then(|it| it.try_into().ok());
     let clients: usize = clients.unwrap_or(1);
     let end = requests.len().min(last + clients);
     let candidates =
@@ -61,7 +60,7 @@ pub(super) fn minimize_requests(trials: &mut Minimizer<'_>) {
 /// Returns the requests of the best run so far, as actions that repeat them.
 fn requests_of(trials: &Minimizer<'_>) -> Vec<ManualRequest> {
     let plan = trials.best_plan();
-    let clients = Knobs::of(plan).concurrency.and_then(|it| i64::try_from(it).ok());
+    let clients = plan.knobs.clients.concurrency.and_then(|it| i64::try_from(it).ok());
     let to_action = |(slot, event): (u64, &Event)| {
         let Process::Client(process) = event.process else { return None };
         Some(ManualRequest {
@@ -72,7 +71,7 @@ fn requests_of(trials: &Minimizer<'_>) -> Vec<ManualRequest> {
             args: vec![slot.to_string(), process.checked_rem(clients?)?.to_string()],
         })
     };
-    let pinned = ManualActions::from_plan(plan).unwrap_or_default().asks;
+    let pinned = plan.knobs.clients.asks.clone();
     pinned.unwrap_or_else(|| {
         (plan.ops.from..).zip(invocations(trials)).filter_map(to_action).collect()
     })
@@ -97,8 +96,8 @@ fn try_requests(trials: &mut Minimizer<'_>, requests: &[ManualRequest]) -> bool 
 }
 
 fn pin(plan: &mut Plan, requests: &[ManualRequest]) {
-    plan.knobs.insert(ASKS.to_owned(), json!(requests));
-    plan.knobs.remove(LOADS_KNOB);
+    plan.knobs.clients.asks = Some(requests.to_vec());
+    plan.knobs.clients.loads.clear();
     // The end of the range numbers the final requests, so it stays.
     plan.ops.from = plan.ops.to;
 }

@@ -6,11 +6,9 @@
 use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
-use serde_json::{Value, json};
-use squall_workload::operations::{CHOSEN_REQUESTS_KNOB, OLD_KEYS_KNOB};
+use serde_json::Value;
 use squall_world::Plan;
-use squall_world::holds::HOLDS_KNOB;
-use squall_world::variations::{RESEEDS_KNOB, Reseed, Variation};
+use squall_world::variations::{Reseed, Variation};
 
 use super::ViolationKind;
 use super::minimizer::Minimizer;
@@ -40,7 +38,7 @@ pub(crate) fn shrink_on_servers(
     };
     let mut trials = Minimizer::on_servers(executor, found, violation, time_limit, stop);
     if executor.is_repeatable() {
-        match trials.best_plan().knobs.contains_key(CHOSEN_REQUESTS_KNOB) {
+        match !trials.best_plan().knobs.workload.chosen_requests.is_empty() {
             true => isolate_episodes(&mut trials),
             false => remove_earlier_episodes(&mut trials),
         }
@@ -53,7 +51,7 @@ pub(crate) fn shrink_on_servers(
         minimize_requests(&mut trials);
         minimize_events(&mut trials);
         shorten_faults(&mut trials);
-        trials.try_change(|plan| drop(plan.knobs.remove(OLD_KEYS_KNOB)));
+        trials.try_change(|plan| plan.knobs.workload.old_keys = false);
     } else {
         let original = trials.best_plan().clone();
         minimize_list(original.events.clone(), |rest| {
@@ -67,9 +65,9 @@ pub(crate) fn shrink_on_servers(
 }
 
 fn edit_reseeds(plan: &mut Plan, edit: &dyn Fn(&mut Reseed)) {
-    let mut reseeds = plan.reseeds();
+    let mut reseeds = plan.knobs.servers.reseeds.clone();
     reseeds.iter_mut().for_each(edit);
-    plan.knobs.insert(RESEEDS_KNOB.to_owned(), json!(reseeds));
+    plan.knobs.servers.reseeds = reseeds;
 }
 
 /// Removes a period from a plan, together with everything that begins in it.
@@ -89,13 +87,13 @@ fn remove_period(plan: &mut Plan, from_us: u64, to_us: u64) {
         hold.at_us = moved(hold.at_us);
         hold.until_us = moved(hold.until_us);
     }
-    plan.knobs.entry(HOLDS_KNOB.to_owned()).and_modify(|knob| *knob = json!(holds));
+    plan.knobs.servers.holds = holds;
 
-    let mut reseeds = plan.reseeds();
+    let mut reseeds = plan.knobs.servers.reseeds.clone();
     reseeds.retain(|reseed| is_kept(reseed.at_us));
     reseeds.iter_mut().for_each(|reseed| reseed.at_us = moved(reseed.at_us));
-    plan.knobs.entry(RESEEDS_KNOB.to_owned()).and_modify(|knob| *knob = json!(reseeds));
-    let mut actions = ManualActions::from_plan(plan).unwrap_or_default();
+    plan.knobs.servers.reseeds = reseeds;
+    let mut actions = ManualActions::from_plan(plan);
     actions.loads.retain(|change| is_kept(change.at_us));
     actions.loads.iter_mut().for_each(|change| change.at_us = moved(change.at_us));
     if let Some(requests) = &mut actions.asks {
@@ -109,7 +107,7 @@ fn remove_period(plan: &mut Plan, from_us: u64, to_us: u64) {
 /// Keeps the necessary episodes of a run whose episodes each use their own entity.
 fn isolate_episodes(trials: &mut Minimizer<'_>) {
     let original = trials.best_plan().clone();
-    let starts = Vec::from_iter(original.reseeds().iter().map(|reseed| reseed.at_us));
+    let starts = Vec::from_iter(original.knobs.servers.reseeds.iter().map(|reseed| reseed.at_us));
     let suspect_us = last_suspect_us(trials);
     let mut keep = |kept: &[u64]| {
         !kept.is_empty()
@@ -134,24 +132,21 @@ fn isolate_episodes(trials: &mut Minimizer<'_>) {
 }
 
 fn forget_unsent_requests(plan: &mut Plan) {
-    let sent = ManualActions::from_plan(plan).unwrap_or_default().asks.unwrap_or_default();
-    if let Some(Value::Array(chosen)) = plan.knobs.get_mut(CHOSEN_REQUESTS_KNOB) {
-        chosen.retain(|it| {
-            sent.iter().any(|sent| sent.args.first() == Some(&it["slot"].to_string()))
-        });
-    }
+    let sent = plan.knobs.clients.asks.as_deref().unwrap_or_default();
+    plan.knobs.workload.chosen_requests.retain(|chosen| {
+        sent.iter().any(|request| request.args.first() == Some(&chosen.slot.to_string()))
+    });
 }
 
 /// Removing the last hold is left to [`minimize_variations`].
 fn minimize_holds(trials: &mut Minimizer<'_>) {
     minimize_list(trials.best_plan().brief_holds(), |rest| {
-        !rest.is_empty()
-            && trials.try_change(|plan| drop(plan.knobs.insert(HOLDS_KNOB.to_owned(), json!(rest))))
+        !rest.is_empty() && trials.try_change(|plan| plan.knobs.servers.holds = rest.to_vec())
     });
 }
 
 fn remove_earlier_episodes(trials: &mut Minimizer<'_>) {
-    let reseeds = trials.best_plan().reseeds();
+    let reseeds = trials.best_plan().knobs.servers.reseeds.clone();
     let mut starts = reseeds.iter().rev().map(|reseed| reseed.at_us).filter(|at_us| *at_us > 0);
     // Another node may be the leader without those episodes, so the faults try each node.
     let shifts = if trials.best_plan().nodes.iter().all(|it| trials.best_plan().is_target(it)) {
@@ -192,7 +187,7 @@ fn shift_names(value: &mut Value, nodes: &[String], shift: usize) {
 fn shorten_load(trials: &mut Minimizer<'_>) {
     loop {
         let plan = trials.best_plan();
-        let pinned = ManualActions::from_plan(plan).unwrap_or_default().asks.unwrap_or_default();
+        let pinned = plan.knobs.clients.asks.clone().unwrap_or_default();
         let faults = plan.events.iter().filter_map(|event| event.at_us);
         let last_action_us = faults.chain(pinned.last().map(|it| it.at_us)).max().unwrap_or(0);
         let end_us = plan.phases.main_ms * 1_000;

@@ -7,8 +7,7 @@ use squall_terminal::exit::Failure;
 use squall_world::Plan;
 use squall_world::faults::Family;
 use squall_world::real::{
-    CHECK_CRASHED, CHECK_FAILED, CHECK_UNSETTLED, LIVENESS_KNOB, NEVER_FINISHES, NEVER_RECOVERS,
-    REDEPLOY_FAULT,
+    CHECK_CRASHED, CHECK_FAILED, CHECK_UNSETTLED, NEVER_FINISHES, NEVER_RECOVERS, REDEPLOY_FAULT,
 };
 use squall_world::variations::Variation;
 
@@ -223,13 +222,13 @@ impl ServerHunt {
     ) -> (ServerRun, bool) {
         let rerun = |run: &ServerRun, seconds: u64| {
             let mut plan = Plan::clone(&run.plan);
-            plan.knobs.insert(LIVENESS_KNOB.to_owned(), seconds.into());
+            plan.knobs.checks.liveness_s = Some(seconds);
             executor.run(plan, &[]).ok().filter(|run| run.fails_like(&found))
         };
         let confirmed = rerun(&found, SHORT_LIVENESS_SECONDS).and_then(|hurried| {
             let (shrunk, is_cut_short) =
                 self.shrink_and_confirm(executor, hurried, time_limit, stop);
-            Some((rerun(&shrunk, found.plan.number_knob(LIVENESS_KNOB)?)?, is_cut_short))
+            Some((rerun(&shrunk, found.plan.knobs.checks.liveness_s?)?, is_cut_short))
         });
         confirmed.unwrap_or_else(|| self.shrink_and_confirm(executor, found, time_limit, stop))
     }

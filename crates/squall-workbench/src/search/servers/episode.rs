@@ -5,14 +5,15 @@ use serde_json::{Value, json};
 use squall_collections::sort;
 use squall_node::Random;
 use squall_world::faults::{self, Family, OnServers};
+use squall_world::knobs::LoadChange;
 use squall_world::real::{STALL_FAULT, STALL_POINTS};
-use squall_world::variations::{RESEEDS_KNOB, Reseed, Variation};
+use squall_world::variations::{Reseed, Variation};
 use squall_world::{EventPlan, Plan};
 
 use super::ServerHunt;
 use super::load::{LEADING_REQUESTS, Load, TRAILING_REQUESTS};
 use super::schedules::targets;
-use crate::plan::manual::{LoadChange, ManualActions};
+use crate::plan::manual::ManualActions;
 use crate::plan::server_faults::{
     KILL_BETWEEN_WRITES, LEADER_SUFFIX, POWER, TORN_WRITE, corruptible_nodes, family, on_servers,
     set_leader_faults,
@@ -77,10 +78,10 @@ impl<'h> Episode<'h> {
             let limit = start_us + INHERITED_FAULT_US_MAX - event.at_us.unwrap_or(0);
             event.for_us = event.for_us.min(limit);
         }
-        let mut reseeds = plan.reseeds();
+        let mut reseeds = plan.knobs.servers.reseeds.clone();
         reseeds.retain(|reseed| reseed.at_us < start_us);
         reseeds.push(hunt.draw_reseed(start_us, &mut random));
-        plan.knobs.insert(RESEEDS_KNOB.to_owned(), json!(reseeds));
+        plan.knobs.servers.reseeds = reseeds;
         let aimed = plan.events.iter().filter(|event| plan.targets_leader(event));
         let aimed_ids = aimed.map(|event| event.id).collect();
         let (speed, volume) = random.pick(&LOADS).copied().unwrap_or(LOADS[0]);
@@ -110,11 +111,11 @@ impl<'h> Episode<'h> {
 
     /// Enables a variation, if the hunt has it.
     pub(super) fn enable(&mut self, variation: Variation) {
-        let mut reseeds = self.plan.reseeds();
+        let mut reseeds = self.plan.knobs.servers.reseeds.clone();
         if let Some(own) = reseeds.last_mut().filter(|it| !it.variations.contains(&variation)) {
             own.variations.extend(self.hunt.variations.contains(&variation).then_some(variation));
         }
-        self.plan.knobs.insert(RESEEDS_KNOB.to_owned(), json!(reseeds));
+        self.plan.knobs.servers.reseeds = reseeds;
     }
 
     pub(super) fn one_in(&mut self, count: u64) -> bool {
@@ -215,7 +216,7 @@ impl<'h> Episode<'h> {
 
     /// Returns the name under which a fault is aimed at the leader, if it can be.
     pub(super) fn aimed(&self, name: &str) -> String {
-        let can_aim = self.plan.boot().is_some_and(|boot| boot.awaits_leader)
+        let can_aim = self.plan.knobs.servers.boot.is_some_and(|boot| boot.awaits_leader)
             && needs_only_nodes(name)
             && family(name) != Family::LostResponse
             && !self.hunt.custom_faults.is_permanent(name)
@@ -230,7 +231,7 @@ impl<'h> Episode<'h> {
         sort::ascending(&mut moments);
         let tail = self.load.time_for(TRAILING_REQUESTS).max(TAIL_US_MIN);
         let mut end_us = moments.last().map_or(self.now_us, |last| self.now_us.max(last + tail));
-        let mut actions = ManualActions::from_plan(&self.plan).unwrap_or_default();
+        let mut actions = ManualActions::from_plan(&self.plan);
         actions.loads.retain(|change| change.at_us < self.start_us);
         actions.loads.extend(self.load.changes(&(self.start_us..end_us), &moments));
         if let Some(at_us) = self.load_end_us {

@@ -5,14 +5,12 @@
 
 use std::sync::Arc;
 
-use serde_json::json;
 use squall_collections::SortedMap;
 use squall_node::{Random, draw_key, hash_text};
-use squall_workload::operations::OLD_KEYS_KNOB;
 use squall_world::Plan;
-use squall_world::real::{STALL_FAULT, WARM_UP_KNOB};
+use squall_world::real::STALL_FAULT;
 use squall_world::variations::SignalKind::{ClockSite, CrashPoint, Goal, LogLine};
-use squall_world::variations::{BOOT_KNOB, Boot, RESEEDS_KNOB, Signal, SignalKind};
+use squall_world::variations::{Boot, Signal, SignalKind};
 
 use super::conflicts::{ConflictSearch, SURVEY_ROUND_RUNS, Scene};
 use super::episode::{Episode, MS};
@@ -20,7 +18,6 @@ use super::load::requests_before;
 use super::shapes::restarts;
 use super::strategy::{BLOCK_RUNS, Choice, Strategy};
 use super::{Executor, ServerHunt, ServerRun};
-use crate::plan::manual::ManualActions;
 use crate::plan::server_faults::{KILL_BETWEEN_WRITES, POWER};
 use crate::verdict::results::RunVerdict;
 
@@ -107,9 +104,9 @@ impl Candidate {
 }
 
 fn can_extend(plan: &Plan, at_us: u64) -> bool {
-    let loads = ManualActions::from_plan(plan).unwrap_or_default().loads;
+    let loads = plan.knobs.clients.loads.clone();
     at_us <= plan.phases.main_ms * MS
-        && plan.reseeds().len() < EPISODES_MAX
+        && plan.knobs.servers.reseeds.len() < EPISODES_MAX
         && requests_before(&loads, at_us) < SLOTS / 2
 }
 
@@ -124,12 +121,12 @@ impl ServerHunt {
         let mut boot = Boot::default();
         boot.seed = draw_key(self.seed, DOMAIN, number / RUNS_PER_BOOT, 0) >> 32;
         boot.awaits_leader = self.finds_leader && plan.nodes.len() > 1 && !self.faults.is_empty();
-        plan.knobs.insert(BOOT_KNOB.to_owned(), json!(boot));
-        let warm_up_ms = plan.number_knob(WARM_UP_KNOB).unwrap_or(0) + SETTLE_MS;
-        plan.knobs.insert(WARM_UP_KNOB.to_owned(), warm_up_ms.into());
+        plan.knobs.servers.boot = Some(boot);
+        let warm_up_ms = plan.knobs.servers.warm_up_ms.unwrap_or(0) + SETTLE_MS;
+        plan.knobs.servers.warm_up_ms = Some(warm_up_ms);
         plan.ops.to = SLOTS;
         if self.has_operations && plan.seed.is_multiple_of(3) {
-            plan.knobs.insert(OLD_KEYS_KNOB.to_owned(), true.into());
+            plan.knobs.workload.old_keys = true;
         }
         plan
     }
@@ -272,11 +269,11 @@ impl<'h> Explorer<'h> {
 
     fn fixed_length_candidate(&self, number: u64, empty: &Plan, seed: u64) -> Candidate {
         let mut plan = self.hunt.full_length_plan(self.executor, number);
-        if let Some(boot) = empty.boot() {
+        if let Some(boot) = empty.knobs.servers.boot {
             let reseed = self.hunt.draw_reseed(0, &mut Random::new(seed));
-            plan.knobs.insert(BOOT_KNOB.to_owned(), json!(boot));
-            plan.knobs.insert(WARM_UP_KNOB.to_owned(), json!(empty.number_knob(WARM_UP_KNOB)));
-            plan.knobs.insert(RESEEDS_KNOB.to_owned(), json!([reseed]));
+            plan.knobs.servers.boot = Some(boot);
+            plan.knobs.servers.warm_up_ms = empty.knobs.servers.warm_up_ms;
+            plan.knobs.servers.reseeds = vec![reseed];
         }
         Candidate::new(Strategy::FullLength, plan, None)
     }
@@ -350,7 +347,7 @@ impl<'h> Explorer<'h> {
         let is_outage = candidate.strategy == Strategy::Outage;
         let is_extensible = |at_us| is_sound && !is_outage && can_extend(&plan, at_us);
         self.parents.extend(is_extensible(plan.phases.main_ms * MS).then(|| Arc::clone(&plan)));
-        let start_us = plan.reseeds().last().map_or(0, |reseed| reseed.at_us);
+        let start_us = plan.knobs.servers.reseeds.last().map_or(0, |reseed| reseed.at_us);
         let length_ms = plan.phases.main_ms - start_us / MS + run.plan.phases.recovery_ms;
         let cost = run.cost * 1_000 / length_ms.max(1);
         self.idle_cost = Some(self.idle_cost.map_or(cost, |lowest| lowest.min(cost)));

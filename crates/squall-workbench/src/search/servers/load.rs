@@ -5,7 +5,7 @@
 
 use std::ops::Range;
 
-use crate::plan::manual::LoadChange;
+use squall_world::knobs::LoadChange;
 
 /// The number of requests at the full rate before a fault begins or ends, and after that.
 pub(super) const LEADING_REQUESTS: u64 = 10;

@@ -1,15 +1,13 @@
 //! Finds out whether an application's errors need concurrent requests, by sending the requests of
 //! their run again, each only after the previous one has ended.
 
-use serde_json::json;
-use squall_world::holds::HOLDS_KNOB;
+use squall_world::knobs::ManualRequest;
 use squall_world::real::{
-    APPLICATION_ERROR, DRIVER_RUNS, ERROR_REQUEST_PREFIX, ONE_AT_A_TIME_KNOB, ONE_AT_A_TIME_PREFIX,
+    APPLICATION_ERROR, DRIVER_RUNS, ERROR_REQUEST_PREFIX, ONE_AT_A_TIME_PREFIX,
 };
 use squall_world::{ClockKind, End, Finding, Plan, RecordKind, Report, Stage};
 
-use crate::plan::knobs::Knobs;
-use crate::plan::manual::{ManualActions, ManualRequest, SLOT_FUNCTION};
+use crate::plan::manual::{ManualActions, SLOT_FUNCTION};
 use crate::plan::server_faults::with_events;
 use crate::verdict::check::CheckedRun;
 
@@ -44,7 +42,7 @@ impl OneAtATime {
     #[must_use]
     pub fn plan(original: &Plan, report: &Report) -> Option<Plan> {
         let has_drivers = report.marks.contains_key(DRIVER_RUNS);
-        if has_drivers || !report.exits.is_empty() || original.has_flag(ONE_AT_A_TIME_KNOB) {
+        if has_drivers || !report.exits.is_empty() || original.knobs.clients.one_at_a_time {
             return None;
         }
         let first_ns = |error: &Finding| {
@@ -54,8 +52,8 @@ impl OneAtATime {
         let requests = requests_until(original, report, errors(report).map(first_ns).max()?);
 
         let mut plan = with_events(original.clone(), Vec::new());
-        plan.knobs.remove(HOLDS_KNOB);
-        plan.knobs.insert(ONE_AT_A_TIME_KNOB.to_owned(), json!(true));
+        plan.knobs.servers.holds.clear();
+        plan.knobs.clients.one_at_a_time = true;
         plan.ops.from = plan.ops.to;
         plan.phases.main_ms = requests.last().map_or(0, |last| last.at_us / 1_000) + 1;
         if plan.clock == ClockKind::Wall {
@@ -121,13 +119,13 @@ fn requests_until(plan: &Plan, report: &Report, until_ns: u64) -> Vec<ManualRequ
     let start_ns = invocations.clone().next().map_or(0, |(time_ns, _)| time_ns);
     let span_us = until_ns.saturating_sub(start_ns) / 1_000;
 
-    if let Some(mut pinned) = ManualActions::from_plan(plan).unwrap_or_default().asks {
+    if let Some(mut pinned) = plan.knobs.clients.asks.clone() {
         let start_us = pinned.first().map_or(0, |first| first.at_us);
         pinned.retain(|request| request.at_us.saturating_sub(start_us) <= span_us);
         return pinned;
     }
 
-    let clients = Knobs::of(plan).concurrency.and_then(|count| i64::try_from(count).ok());
+    let clients = plan.knobs.clients.concurrency.and_then(|count| i64::try_from(count).ok());
     let slots = (plan.ops.from..plan.ops.to).filter(|slot| plan.ops.has_slot(*slot));
     let requests = slots.zip(invocations).filter_map(|(slot, (time_ns, op))| {
         Some(ManualRequest {

@@ -11,7 +11,6 @@
 use squall_collections::sort;
 use squall_node::{Random, mix};
 use squall_world::faults::Family;
-use squall_world::real::{FIRST_COMMAND_KNOB, LIVENESS_KNOB};
 use squall_world::{EventPlan, OpsPlan, Plan};
 
 use super::episode::needs_only_nodes;
@@ -44,11 +43,11 @@ impl ServerHunt {
         if self.first_commands.len() > 1 {
             let in_turn = usize::try_from(run).ok().and_then(|it| self.first_commands.get(it));
             let name = in_turn.or_else(|| Random::new(!plan.seed).pick(&self.first_commands));
-            plan.knobs.insert(FIRST_COMMAND_KNOB.to_owned(), name.cloned().into());
+            plan.knobs.servers.first_command = name.cloned();
         }
         if self.has_check {
             let seconds = LIVENESS_SECONDS.max(plan.phases.recovery_ms / 1_000);
-            plan.knobs.insert(LIVENESS_KNOB.to_owned(), seconds.into());
+            plan.knobs.checks.liveness_s = Some(seconds);
         }
         plan
     }

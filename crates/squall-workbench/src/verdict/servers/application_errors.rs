@@ -3,13 +3,11 @@
 use squall_check::{Anomaly, Class, OpRef, Outcome};
 use squall_collections::sort;
 use squall_history::{Kind, Operation, Value, shorten};
-use squall_world::real::{
-    APPLICATION_ERROR, ERROR_REQUEST_PREFIX, FAIL_ON_ERRORS_KNOB, RESPONSES_BEFORE_FAULTS,
-};
+use squall_world::knobs::Knobs;
+use squall_world::real::{APPLICATION_ERROR, ERROR_REQUEST_PREFIX, RESPONSES_BEFORE_FAULTS};
 use squall_world::{Finding, Plan};
 
 use super::outcome_from_reason;
-use crate::plan::knobs::Knobs;
 use crate::run::clients::RETRIES_FIELD;
 use crate::verdict::run_record::RunRecord;
 
@@ -33,7 +31,7 @@ pub(super) fn guarantee(
     knobs: &Knobs,
     run: &RunRecord,
 ) -> Option<(&'static str, Outcome)> {
-    if !plan.has_flag(FAIL_ON_ERRORS_KNOB) {
+    if !plan.knobs.checks.fail_on_errors {
         return None;
     }
     let operations = run.history.operations().list;
@@ -48,7 +46,8 @@ pub(super) fn guarantee(
 
     let Some(first) = anomalies.next() else {
         let responses = run.goals.get(RESPONSES_BEFORE_FAULTS).copied().unwrap_or(0);
-        let is_tested = responses > 0 || knobs.operations.is_empty() && plan.events.is_empty();
+        let is_tested =
+            responses > 0 || knobs.workload.operations.is_empty() && plan.events.is_empty();
         return is_tested.then(|| (HAS_NO_ERRORS, outcome_from_reason(None)));
     };
     let mut outcome = Outcome::from_anomaly(Some(first), 1);

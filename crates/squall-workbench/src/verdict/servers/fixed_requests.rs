@@ -1,12 +1,9 @@
 //! Runs whose load is a fixed list of requests, such as shrunk ones. They omit operations on
 //! purpose, which must not keep a replay from confirming a fix.
 
-use serde_json::Value;
 use squall_history::{Event, History, Kind};
-use squall_workload::operations::OPERATIONS;
 use squall_world::Plan;
-
-use crate::plan::manual::ManualActions;
+use squall_world::operations::OperationSpec;
 
 /// Replaces the workload's guarantee in a run that omits an operation.
 pub(crate) const LISTED_OPERATIONS_SUCCEED: &str =
@@ -14,8 +11,7 @@ pub(crate) const LISTED_OPERATIONS_SUCCEED: &str =
 
 /// Returns the plan without the operations that its list of requests omits, if there are any.
 pub(crate) fn without_omitted_operations(plan: &Plan, history: &History) -> Option<Plan> {
-    let operations = plan.knobs.get(OPERATIONS).filter(|_| plan.ops.from == plan.ops.to)?;
-    let listed = ManualActions::from_plan(plan).ok()?.asks?;
+    let listed = plan.knobs.clients.asks.as_ref().filter(|_| plan.ops.from == plan.ops.to)?;
     let is_request = |event: &&Event| event.kind == Kind::Invoke && event.process.is_client();
     let sent = Vec::from_iter(history.events.iter().filter(is_request));
 
@@ -24,12 +20,12 @@ pub(crate) fn without_omitted_operations(plan: &Plan, history: &History) -> Opti
         return None;
     }
 
-    let all = operations.as_array()?;
-    let is_sent = |spec: &&Value| sent.iter().any(|event| spec["name"] == *event.f);
+    let all = &plan.knobs.workload.operations;
+    let is_sent = |spec: &&OperationSpec| sent.iter().any(|event| spec.name == *event.f);
     let kept = Vec::from_iter(all.iter().filter(is_sent).cloned());
     (kept.len() < all.len()).then(|| {
         let mut narrowed = plan.clone();
-        narrowed.knobs.insert(OPERATIONS.to_owned(), kept.into());
+        narrowed.knobs.workload.operations = kept;
         narrowed
     })
 }

@@ -10,8 +10,9 @@ use std::collections::BTreeMap;
 use squall_check::{Anomaly, Class, Outcome, Reason, ReasonCode, Verdict};
 use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Kind, Operation, Value};
-use squall_workload::operations::OPERATIONS;
 use squall_world::faults::{Family, Fault};
+use squall_world::knobs::Knobs;
+use squall_world::operations::OPERATIONS;
 use squall_world::real::{
     BYPASS, FINAL_WRITES, FOLLOWER_DOWN, PROBE_LOST, PROBE_UNREAD, READ_BACKS, REFUSES_WRITES,
     STALL_MS,
@@ -20,7 +21,6 @@ use squall_world::{EventPlan, Plan};
 
 pub(crate) use self::application_errors::SERVER_ERROR;
 pub(crate) use self::fixed_requests::{LISTED_OPERATIONS_SUCCEED, without_omitted_operations};
-use crate::plan::knobs::Knobs;
 use crate::plan::workloads::{Machine, Workload};
 use crate::run::clients::is_read_only;
 use crate::run::errors;
@@ -65,13 +65,13 @@ const TIMEOUT_ANOMALIES: &[&str] = &[
 /// of other programs' requests would look like violations.
 pub(crate) fn unchecked_outcome(knobs: &Knobs) -> Option<(&'static str, Outcome)> {
     let text = "other programs can send requests, which are not recorded".to_owned();
-    let is_open = knobs.cluster.as_ref()?.keep_ports;
+    let is_open = knobs.servers.cluster.as_ref()?.keep_ports;
     is_open.then(|| (HISTORY_COMPLETE, outcome_from_reason(Some((text, "run squall test")))))
 }
 
 /// Returns whether drivers send all requests, so that the history has none.
 pub(crate) fn has_only_drivers(plan: &Plan, knobs: &Knobs) -> bool {
-    plan.has_servers() && plan.workload == OPERATIONS && knobs.operations.is_empty()
+    plan.has_servers() && plan.workload == OPERATIONS && knobs.workload.operations.is_empty()
 }
 
 /// Returns whether an error is a regular result of the function `f`, and so counts as served. A

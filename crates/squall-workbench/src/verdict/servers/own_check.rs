@@ -3,13 +3,13 @@
 use squall_check::{Anomaly, Class, OpRef, Outcome, Verdict};
 use squall_collections::SortedSet;
 use squall_history::{History, Operation};
+use squall_world::knobs::Knobs;
 use squall_world::real::{
     ASSERTIONS, CHECK_CRASHED, CHECK_FAILED, CHECK_RUNS, CHECK_UNSETTLED, DRIVER_RUNS,
     NEVER_FINISHES, NEVER_RECOVERS, RESPONSES_BEFORE_FAULTS,
 };
 
 use super::outcome_from_reason;
-use crate::plan::knobs::Knobs;
 use crate::run::clients::RETRIES_FIELD;
 use crate::verdict::run_record::RunRecord;
 
@@ -44,7 +44,7 @@ pub(super) fn guarantee(
     let found = |code| run.findings.iter().map(|(it, _)| it).find(|it| it.code == code);
     let Some(&attempts) = run.goals.get(CHECK_RUNS) else {
         let verdict = match (found("always"), run.goals.contains_key(ASSERTIONS)) {
-            _ if knobs.operations.is_empty() => return None,
+            _ if knobs.workload.operations.is_empty() => return None,
             (Some(_), _) => Verdict::Broken,
             (None, true) => Verdict::Held,
             (None, false) if judges_errors || run.goals.contains_key(DRIVER_RUNS) => return None,

@@ -86,8 +86,9 @@ fn constant_answers_are_rejected() {
 }
 
 fn outage_settings(node: &'static BuiltInNode) -> Settings {
-    let options = vec![("outage", "partition".into())];
-    Settings { options, time_limit_ms: 60_000, ..fault_free_settings(node) }
+    let mut settings = Settings { time_limit_ms: 60_000, ..fault_free_settings(node) };
+    settings.knobs.checks.outage = Some("partition".to_owned());
+    settings
 }
 
 #[test]

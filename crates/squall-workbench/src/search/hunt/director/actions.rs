@@ -10,9 +10,8 @@ use super::super::run_until;
 use super::super::script::{Action, CrashPoint, Link};
 use super::{FinishedRun, Message, MessageState, RunController, TimedAction};
 use crate::plan::generate::trigger_on_write;
-use crate::plan::manual::{ASKS, FINISH_KNOB, ManualRequest};
-use crate::plan::server_faults::POWER;
 use crate::plan::workloads::has_final_phase;
+use squall_world::knobs::{ClientAction, ManualRequest};
 
 /// The length of a fault that lasts until the director ends it, in µs.
 const OPEN_ENDED_US: u64 = REACTIVE_MAIN_MS * 1_000;
@@ -27,7 +26,7 @@ impl RunController<'_> {
         let Some(at_us) = self.record_action(Action::Request { node, f, args }) else { return };
         let node = self.plan().nodes[node].clone();
         let request = ManualRequest { at_us, node, f: f.to_owned(), args: texts };
-        self.world.add_client_action(ASKS, json!(request));
+        self.world.add_client_action(ClientAction::Request(request));
     }
 
     /// Separates `group` from the other nodes, or heals the network if it has all of them.
@@ -75,7 +74,7 @@ impl RunController<'_> {
         if let Some((node, fault)) = stop {
             let mut words = json!({ "kind": "one", "nodes": [self.plan().nodes[node]] });
             if fault == "kill" {
-                words["power"] = self.plan().knobs.contains_key(POWER).into();
+                words["power"] = self.plan().knobs.nodes.power.into();
             } else if let Some((_, ppm, by_us)) = SLOWDOWNS.iter().find(|it| it.0 == fault) {
                 words["ppm"] = json!(ppm);
                 words["by_us"] = json!(by_us);
@@ -101,7 +100,7 @@ impl RunController<'_> {
     pub(in super::super) fn restart(&mut self, node: usize, loses_power: bool) {
         let Some(at_us) = self.record_action(Action::Restart { node, loses_power }) else { return };
         let name = &self.plan().nodes[node];
-        let loses_power = loses_power || self.plan().knobs.contains_key(POWER);
+        let loses_power = loses_power || self.plan().knobs.nodes.power;
         let words = json!({ "kind": "one", "nodes": [name], "power": loses_power });
         self.add_fault("kill", words, EventPlan::at(at_us, 1));
         self.reserve_microsecond();
@@ -119,7 +118,7 @@ impl RunController<'_> {
 
         // A built-in node tears its writes by losing power.
         let power = match &point {
-            Some(_) => self.plan().knobs.contains_key(POWER),
+            Some(_) => self.plan().knobs.nodes.power,
             None => !self.has_program(),
         };
         let name = &self.plan().nodes[node];
@@ -159,12 +158,12 @@ impl RunController<'_> {
         if let Some(at_us) = self.record_action(Action::Finish) {
             self.heal(at_us);
             self.resume(at_us);
-            self.world.add_client_action(FINISH_KNOB, at_us.into());
+            self.world.add_client_action(ClientAction::Finish { at_us });
         }
         let mut plan = Plan::clone(self.world.plan());
         plan.phases.main_ms = self.action_us / 1_000 + 1;
         // A message that arrives after all is delayed, not dropped.
-        for late in LateDelivery::from_plan(&plan).unwrap_or_default() {
+        for late in plan.knobs.late.clone() {
             let LateDelivery { from, to, name, k, copy, .. } = late;
             let dropped = Edit::Drop(MessageSelector { from, to, name, k });
             plan.edits.retain(|edit| copy || *edit != dropped);
@@ -183,7 +182,7 @@ impl RunController<'_> {
     }
 
     fn has_program(&self) -> bool {
-        crate::plan::knobs::has_program(self.plan())
+        self.plan().has_program()
     }
 
     fn selector(&self, index: usize) -> MessageSelector {

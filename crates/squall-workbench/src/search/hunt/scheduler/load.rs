@@ -6,7 +6,6 @@ use squall_world::{LifecycleTransition, RecordKind, Stage};
 
 use super::super::director::RunController;
 use super::super::plans::pick;
-use crate::plan::knobs::Knobs;
 use crate::plan::manual::{READ_BACK_FUNCTION, SLOT_FUNCTION};
 use crate::plan::workloads::descriptor;
 
@@ -47,7 +46,7 @@ impl Load {
         Self {
             machine: (workload.machine)(director.plan()),
             is_keyed,
-            has_cas: Knobs::of(director.plan()).functions.is_none_or(|it| it.contains("cas"))
+            has_cas: director.plan().knobs.clients.uses_function("cas")
                 && workload.functions.iter().any(|it| it.name == "cas"),
             prefers_first_client: false,
             requests: 0,

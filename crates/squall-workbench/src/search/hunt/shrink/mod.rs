@@ -12,12 +12,12 @@ use std::time::{Duration, Instant};
 
 use squall_world::{Plan, Report, World};
 
-use super::scope::{has_option, node_profile};
+use super::scope::node_profile;
 use super::{Decisions, Hunt, HuntFinding, tiny};
 use crate::plan::RunError;
 use crate::run::clients::GENEROUS_RECOVERY_MS;
 use crate::run::runner::Runner;
-use crate::run::shim::LAYER_KNOB;
+use crate::search::hunt::Depth;
 use crate::search::minimize::{
     HuntPasses, MinimizeOptions, Scope, ViolationKind, count_operations, shrink_for_hunt,
 };
@@ -135,12 +135,12 @@ impl Hunt {
     /// Returns the budget for a run with this many events.
     fn shrink_budget(&self, events: u64) -> Budget {
         let budget = match self.settings.has_program() {
-            true if has_option(&self.settings, LAYER_KNOB) => LAYER_BUDGET,
+            true if self.settings.knobs.nodes.layer => LAYER_BUDGET,
             true => PROGRAM_BUDGET,
             false => BUILT_IN_BUDGET,
         };
         // A lesson's verdict does not depend on shrinking, so a learner need not wait long for it.
-        match self.fixed.short_runs {
+        match self.depth == Depth::ShortRuns {
             true => Budget { events: budget.events / 2, ..budget },
             false => Budget { events: budget.events.max(FULL_RUNS_MIN * events), ..budget },
         }

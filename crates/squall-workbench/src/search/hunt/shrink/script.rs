@@ -10,7 +10,6 @@ use squall_world::{Plan, World};
 use super::super::director::{FinishedRun, RunController};
 use super::super::script::{Action, Script, ScriptPlayer, Step, Wait};
 use super::{Budget, Shrinker, renumber_values};
-use crate::plan::knobs::{PROGRESS_KNOB, SAFETY_ONLY_KNOB};
 use crate::plan::manual::{READ_BACK_FUNCTION, SLOT_FUNCTION};
 use crate::search::minimize::Involvement;
 use crate::verdict::check::{CheckedRun, check_run_without_minimizing};
@@ -123,8 +122,8 @@ impl ScriptSearch<'_, '_> {
         }
         let mut script = self.best.script.clone();
         let knobs = &mut Arc::make_mut(&mut script.base_plan).knobs;
-        knobs.insert(SAFETY_ONLY_KNOB.to_owned(), true.into());
-        knobs.remove(PROGRESS_KNOB);
+        knobs.clients.safety_only = true;
+        knobs.clients.progress = false;
         // The last request may still be under way.
         script.steps.last_mut().into_iter().for_each(|last| last.waits.push(Wait::Idle));
         if let Some(failing) = play(self.shrinker, &script) {
@@ -133,7 +132,7 @@ impl ScriptSearch<'_, '_> {
     }
 
     fn is_safety_only(&self) -> bool {
-        self.best.plan.knobs.contains_key(SAFETY_ONLY_KNOB)
+        self.best.plan.knobs.clients.safety_only
     }
 
     /// Removes the requests for the keys, and then for the nodes, that the violation does not
@@ -225,7 +224,7 @@ impl ScriptSearch<'_, '_> {
         }
         let Shrinker { hunt, runner, violation, .. } = *self.shrinker;
         let mut plan = Plan::clone(&self.best.plan);
-        plan.knobs.insert("rpc_timeout_ms".to_owned(), hunt.settings.rpc_timeout().into());
+        plan.knobs.clients.rpc_timeout_ms = Some(hunt.settings.rpc_timeout());
         let plan = Arc::new(plan);
         let report = runner.run(&plan, hunt.bounds(), World::run).ok()?;
         violation.occurs_in(&check_run_without_minimizing(&plan, report)).then_some(plan)

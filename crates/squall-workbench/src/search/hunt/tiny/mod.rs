@@ -23,9 +23,8 @@ mod walk;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use serde_json::json;
 use squall_node::{Random, draw_key};
-use squall_world::{Edit, LATE_DELIVERIES_KNOB, LateDelivery, Plan};
+use squall_world::{Edit, LateDelivery, Plan};
 
 pub(super) use self::shrink::shrink_steps;
 use self::stepper::Stepper;
@@ -134,10 +133,10 @@ impl Hunt {
 /// Makes the dropped messages arrive just after the end of the run, which is the same to the nodes.
 fn delay_instead_of_dropping(plan: &mut Plan) {
     let end_us = plan.phases.main_ms * 1_000;
-    let mut late = LateDelivery::from_plan(plan).unwrap_or_default();
+    let mut late = plan.knobs.late.clone();
     for edit in std::mem::take(&mut plan.edits) {
         let Edit::Drop(message) = edit else { unreachable!("a director only drops messages") };
         late.push(LateDelivery::new(message, end_us + 1 + late.len() as u64, false));
     }
-    plan.knobs.insert(LATE_DELIVERIES_KNOB.to_owned(), json!(late));
+    plan.knobs.late = late;
 }

@@ -83,5 +83,5 @@ impl Requests {
 
 fn has_function(workload: &Workload, plan: &Plan, f: &str) -> bool {
     workload.functions.iter().any(|function| function.name == f)
-        && plan.is_forwarded("functions", f)
+        && plan.knobs.clients.uses_function(f)
 }

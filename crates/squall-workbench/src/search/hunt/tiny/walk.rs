@@ -15,7 +15,7 @@ use super::super::plans::pick;
 use super::super::scope::RunScope;
 use super::requests::Requests;
 use super::stepper::Stepper;
-use crate::search::hunt::odds;
+use crate::search::hunt::{Depth, odds};
 
 // The probability that is not on the scale of `odds`.
 const PAUSE_ALL_PERCENT: u64 = 25;
@@ -159,7 +159,7 @@ impl Walk<'_, '_, '_> {
                 self.scope.allows("pause")
                     && self.scope.allows("drop")
                     && !self.has_paused_all
-                    && !self.scope.hunt.fixed.short_runs
+                    && self.scope.hunt.depth == Depth::Full
             }
         }
     }

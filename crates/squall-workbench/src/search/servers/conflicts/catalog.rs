@@ -3,13 +3,12 @@
 use squall_collections::{SortedSet, sort};
 use squall_history::Kind;
 use squall_view::accesses::{Attempt, Footprint, Survey, Window};
-use squall_workload::operations::{ArgumentSpec, OperationSpec};
 use squall_world::Plan;
+use squall_world::operations::{ArgumentSpec, OperationSpec};
 
 use super::super::ServerRun;
 use super::super::episode::MS;
 use super::requests::{Request, Scene};
-use crate::plan::knobs::Knobs;
 
 /// The limits on distinct windows, and on the ways to reach each. Further ones are ignored.
 const TARGETS_MAX: usize = 256;
@@ -51,19 +50,25 @@ pub(super) struct Target {
 
 impl Catalog {
     pub(super) fn new(plan: &Plan) -> Self {
-        let knobs = Knobs::of(plan);
+        let knobs = &plan.knobs;
         let operation = |spec: &OperationSpec| Operation {
             spec: spec.clone(),
-            is_retried: spec.max_retries(knobs.retries) > 0,
+            is_retried: spec.max_retries(knobs.clients.retries) > 0,
             footprint: Footprint::default(),
             latency_ms: 0,
             background_ms: 0,
         };
         Self {
             nodes: plan.nodes.clone(),
-            operations: knobs.operations.iter().filter(|it| it.weight > 0).map(operation).collect(),
+            operations: knobs
+                .workload
+                .operations
+                .iter()
+                .filter(|it| it.weight > 0)
+                .map(operation)
+                .collect(),
             targets: Vec::new(),
-            client_timeout_ms: knobs.rpc_timeout_ms.unwrap_or(0),
+            client_timeout_ms: knobs.clients.rpc_timeout_ms.unwrap_or(0),
             key_arguments: SortedSet::new(),
         }
     }

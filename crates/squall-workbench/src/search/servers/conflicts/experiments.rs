@@ -1,7 +1,7 @@
 //! Decides which experiments a window deserves, and which of them come first.
 
 use squall_view::accesses::Window;
-use squall_workload::operations::ArgumentSpec;
+use squall_world::operations::ArgumentSpec;
 use squall_world::real::{RESET_FAULT, STALL_FAULT};
 
 use super::super::ServerHunt;

@@ -1,9 +1,8 @@
 //! Adds holds, and the faults that strike during them, to a plan.
 
-use serde_json::json;
-use squall_world::holds::{HOLDS_KNOB, Hold};
+use squall_world::holds::Hold;
 use squall_world::real::{RESET_FAULT, STALL_FAULT};
-use squall_world::variations::{RESEEDS_KNOB, Variation};
+use squall_world::variations::Variation;
 use squall_world::{EventPlan, Plan};
 
 use super::super::ServerHunt;
@@ -73,8 +72,7 @@ impl ServerHunt {
         }
 
         hold.for_us = hold.for_us.min(target.brief_us_max());
-        let knob = plan.knobs.entry(HOLDS_KNOB.to_owned()).or_insert_with(|| json!([]));
-        knob.as_array_mut().expect("the knob is a list").push(json!(hold));
+        plan.knobs.servers.holds.push(hold);
     }
 
     /// Adds the fault of a group just before a hold ends. Returns the time that recovery takes.
@@ -104,12 +102,12 @@ impl ServerHunt {
 
     /// Switches a plan's brief holds on, and spares the exempt nodes.
     pub(super) fn finish_holds(&self, plan: &mut Plan) {
-        if plan.knobs.contains_key(HOLDS_KNOB) {
-            let mut reseeds = plan.reseeds();
+        if !plan.knobs.servers.holds.is_empty() {
+            let mut reseeds = plan.knobs.servers.reseeds.clone();
             for reseed in &mut reseeds {
                 reseed.variations.push(Variation::SlowCalls);
             }
-            plan.knobs.insert(RESEEDS_KNOB.to_owned(), json!(reseeds));
+            plan.knobs.servers.reseeds = reseeds;
         }
         self.exemptions.apply(plan);
     }

@@ -5,7 +5,6 @@
 
 use squall_collections::sort;
 use squall_history::Kind;
-use squall_workload::operations::CHOSEN_REQUESTS_KNOB;
 use squall_world::Plan;
 
 use super::super::explorer::Candidate;
@@ -33,7 +32,7 @@ impl ServerRun {
     /// Returns whether it has many requests that were not chosen, and no fault.
     fn is_burst(&self) -> bool {
         self.plan.events.is_empty()
-            && !self.plan.knobs.contains_key(CHOSEN_REQUESTS_KNOB)
+            && self.plan.knobs.workload.chosen_requests.is_empty()
             && self.count_requests() > REQUESTS_MAX
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Map, Value};
 use squall_node::Random;
-use squall_workload::operations::ArgumentSpec;
+use squall_world::operations::ArgumentSpec;
 
 use super::catalog::Catalog;
 use super::experiments::Likeness;

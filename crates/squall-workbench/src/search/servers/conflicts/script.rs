@@ -1,11 +1,11 @@
 //! Builds a plan in which every request is chosen. Each entity gets an episode of its own, so that
 //! shrinking can remove the others.
 
-use serde_json::json;
 use squall_node::Random;
-use squall_workload::operations::{ArgumentSpec, CHOSEN_REQUESTS_KNOB, ChosenRequest};
 use squall_world::Plan;
-use squall_world::variations::{RESEEDS_KNOB, Reseed};
+use squall_world::knobs::ManualRequest;
+use squall_world::operations::{ArgumentSpec, ChosenRequest};
+use squall_world::variations::Reseed;
 
 use super::super::ServerHunt;
 use super::super::episode::MS;
@@ -13,7 +13,7 @@ use super::super::schedules::targets;
 use super::catalog::Catalog;
 use super::experiments::Likeness;
 use super::requests::{Request, Scene, rotate};
-use crate::plan::manual::{ManualActions, ManualRequest, SLOT_FUNCTION};
+use crate::plan::manual::{ManualActions, SLOT_FUNCTION};
 
 /// A run gets no further trial once it has this many requests, or has lasted this long.
 const REQUESTS_MAX: usize = 110;
@@ -197,8 +197,8 @@ impl<'a> Script<'a> {
         plan.ops.to = plan.ops.to.max(self.slot);
         plan.ops.from = plan.ops.to;
         plan.phases.main_ms = self.now_us.div_ceil(MS);
-        plan.knobs.insert(RESEEDS_KNOB.to_owned(), json!(reseeds));
-        plan.knobs.insert(CHOSEN_REQUESTS_KNOB.to_owned(), json!(chosen));
+        plan.knobs.servers.reseeds = reseeds;
+        plan.knobs.workload.chosen_requests = chosen;
         ManualActions { asks: Some(sends), ..ManualActions::default() }.write_to(&mut plan);
         self.hunt.finish_holds(&mut plan);
         plan

@@ -5,8 +5,8 @@
 //!                           wait   rivals, or a fault
 //! ```
 
-use squall_workload::operations::ArgumentSpec;
 use squall_world::Plan;
+use squall_world::operations::ArgumentSpec;
 use squall_world::real::STALL_FAULT;
 
 use super::super::episode::MS;

@@ -9,10 +9,6 @@ use squall_node::Random;
 
 /// The name of the workload, of its knob, and of its table in a cluster file.
 pub const OPERATIONS: &str = "operations";
-/// The knob with which some requests return to a hot key that the window has left behind.
-pub const OLD_KEYS_KNOB: &str = "old_keys";
-/// The knob that lists a plan's [`ChosenRequest`]s.
-pub const CHOSEN_REQUESTS_KNOB: &str = "chosen_requests";
 /// The key of a successful operation's result in its value in the history.
 pub const RESULT_KEY: &str = "result";
 /// The fields of every message, which an argument or a result cannot be named after.
