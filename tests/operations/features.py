@@ -101,44 +101,43 @@ class BucketSetting:
     document: str
 
     def attempt(self, port: int, key: str) -> str | None:
-        _call_s3(port, "PUT", key, accept=(200, 409))
-        status, text = _call_s3(port, "PUT", key, self.name, self.document, (200, 501, 503))
-        if status == 503 and "feature level" not in text:
-            raise UnexpectedResponse(text)
-        return None if status == 200 else text
+        call_s3(port, "PUT", key, accept=(200, 409))
+        call_s3(port, "PUT", key, self.name, self.document)
+        return None
 
     def mismatch(self, port: int, key: str, was_accepted: bool) -> str | None:
-        status, text = _call_s3(port, "GET", key, self.name, accept=(200, 404))
+        status, content = call_s3(port, "GET", key, self.name, accept=(200, 404))
+        text = content.decode()
         is_right = text == self.document if was_accepted else status == 404
         return None if is_right else f"GET /{key}?{self.name} returns {status} {text}"
 
 
-def _call_s3(
+def call_s3(
     port: int,
     method: str,
-    bucket: str,
+    resource: str,
     subresource: str = "",
     body: str = "",
     accept: tuple[int, ...] = (200,),
-) -> tuple[int, str]:
+) -> tuple[int, bytes]:
     """Returns the status and the body. Unlike `s3.signed_headers`, this can sign a query."""
     query = subresource and f"{subresource}="
     now = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
     scope = f"{now[:8]}/us-east-1/s3/aws4_request"
     headers = {"host": f"{HOST}:{port}", "x-amz-content-sha256": s3.PAYLOAD, "x-amz-date": now}
     names, lines = ";".join(headers), [f"{name}:{value}" for name, value in headers.items()]
-    canonical = "\n".join([method, f"/{bucket}", query, *lines, "", names, s3.PAYLOAD])
+    canonical = "\n".join([method, f"/{resource}", query, *lines, "", names, s3.PAYLOAD])
     text = "\n".join([s3.ALGORITHM, now, scope, hashlib.sha256(canonical.encode()).hexdigest()])
     digest = f"AWS4{s3.SECRET}".encode()
     for part in (*scope.split("/"), text):
         digest = hmac.digest(digest, part.encode(), "sha256")
     fields = f"Credential={s3.ACCESS_KEY}/{scope}, SignedHeaders={names}, Signature={digest.hex()}"
     headers["authorization"] = f"{s3.ALGORITHM} {fields}"
-    path = f"/{bucket}?{query}".rstrip("?")
+    path = f"/{resource}?{query}".rstrip("?")
     response, content = exchange(port, method, path, body.encode(), headers)
     if response.status not in accept:
         raise UnexpectedResponse(f"{method} {path}: {response.status} {content.decode()}")
-    return response.status, content.decode()
+    return response.status, content
 
 
 _LONG_SCRIPT = f"EVAL redis.call('set',ARGV[1],1)--{'x' * 200_000} 1 KEY KEY"
@@ -164,7 +163,6 @@ _CORS = (
     "<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin>"
     "<AllowedMethod>GET</AllowedMethod></CORSRule></CORSConfiguration>"
 )
-# No request of the queue or chat needs more than level 1, which every tested release has.
 FEATURES: dict[str, tuple[Feature, ...]] = {
     "raft-kv": (
         *_KEY_VALUE,

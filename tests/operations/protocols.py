@@ -46,6 +46,23 @@ def request(port, method, path, body=None, headers=None, accept=(200, 202)):
     return json.loads(text)
 
 
+def ask(cluster, member, call):
+    """Repeats a request to a member's client port until it has a definite result."""
+    results = []
+    last_error = ""
+
+    def is_definite():
+        nonlocal last_error
+        try:
+            results.append(call(member.client_port))
+        except RETRYABLE as error:
+            last_error = repr(error)
+        return bool(results)
+
+    cluster.until(f"a response from {member.name}", is_definite, lambda: last_error)
+    return results[0]
+
+
 class Client:
     # The delay between one writer's attempts, which keeps an unoptimized binary responsive.
     PACE_SECONDS = 0.15
@@ -65,7 +82,7 @@ class RedisClient(Client):
     """Each write also takes and releases a lock, so that every log contains scripts."""
 
     CAN_OVERWRITE = True
-    # Redlock's release script, which versions without Lua also support.
+    # Redlock's release script.
     RELEASE = (
         'if redis.call("get", KEYS[1]) == ARGV[1] then return redis.call("del", KEYS[1]) '
         "else return 0 end"
@@ -124,7 +141,7 @@ class QueueClient(Client):
         try:
             page = request(self.port, "GET", f"/pending?after={first - 1}&limit={count}")
         except UnexpectedResponse:
-            # The route is unavailable while any member runs an older version.
+            # The route writes a log entry, so it can fail while single tasks are still readable.
             return {}
         return {task["id"]: task["payload"] for task in page["tasks"]}
 

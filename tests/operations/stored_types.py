@@ -10,7 +10,6 @@ from harness.resp import Connection
 from harness.stores import Sample, read_keys
 
 SYSTEMS = ("raft-kv", "store")
-STREAMS_LEVEL = 3
 # The number of elements in a key, and the bytes of each. The longest key spans several blocks.
 SHAPES = [(5, 8), (400, 20), (5, 20_000)]
 CALL_SCRIPT = "return redis.call(unpack(ARGV))"
@@ -31,12 +30,11 @@ EDITS = {
 }
 
 
-def write(port: int, level: int, prefix: str) -> dict[str, Any]:
+def write(port: int, prefix: str) -> dict[str, Any]:
     """Writes each type with commands and with scripts. Returns the contents. It is repeatable."""
     contents = {}
-    kinds = [kind for kind in EDITS if kind != "stream" or level >= STREAMS_LEVEL]
     with closing(Connection(port, DEADLINE_SECONDS)) as connection:
-        for kind in kinds:
+        for kind in EDITS:
             for count, size in SHAPES:
                 elements = [str(index).ljust(size, "x") for index in range(count)]
                 for is_scripted in (False, True):

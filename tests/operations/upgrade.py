@@ -13,7 +13,6 @@ import shutil
 import sys
 import tempfile
 import time
-from collections.abc import Callable
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -32,7 +31,7 @@ from harness.processes import Outcome, execute, init_script, log_tails, program
 from load import BATCH_KEYS
 from pipelined import CLIENTS, PipelinedLoad
 from protected_upgrade import ProtectedUpgrade
-from protocols import RETRYABLE
+from protocols import RETRYABLE, ask
 
 # Each step waits for this many pipelines' worth of acknowledged writes.
 PIPELINES = 12
@@ -155,11 +154,6 @@ class Upgrade:
     def use(self, member: Member, feature: Feature, is_available: bool) -> None:
         key = f"{feature.name}-{len(self.attempts)}"
         refusal = ask(self.cluster, member, partial(feature.attempt, key=key))
-        # A leader of the two oldest releases stops a transaction's scripts after 100 ms, which its
-        # dev build can exceed. Once the level has been raised, no such member is left.
-        is_too_slow = refusal and refusal.endswith("the time of its transaction")
-        if is_too_slow and is_available and stored_level(member.data) < self.new.level:
-            return
         if is_available:
             require(refusal is None, f"{member.name} refused {feature.name}: {refusal}")
         else:
@@ -172,7 +166,7 @@ class Upgrade:
             return
 
         def write(port: int) -> None:
-            self.contents.update(stored_types.write(port, self.old.level, prefix))
+            self.contents.update(stored_types.write(port, prefix))
 
         ask(self.cluster, member, write)
         self.report("write every type", self.load.acknowledged())
@@ -268,23 +262,6 @@ class Upgrade:
     def report(self, step: str, writes: int) -> None:
         began, self.step_began = self.step_began, time.monotonic()
         print(f"{self.name:8} {step:25} {writes:7} acknowledged {self.step_began - began:5.1f} s")
-
-
-def ask(cluster: Cluster, member: Member, request: Callable[[int], str | None]) -> str | None:
-    """Repeats a request to a member's client port until it has a definite result."""
-    results: list[str | None] = []
-    last_error = ""
-
-    def is_definite() -> bool:
-        nonlocal last_error
-        try:
-            results.append(request(member.client_port))
-        except RETRYABLE as error:
-            last_error = repr(error)
-        return bool(results)
-
-    cluster.until(f"a response from {member.name}", is_definite, lambda: last_error)
-    return results[0]
 
 
 def identify(binary: str) -> Release:

@@ -15,6 +15,20 @@ use crate::starters::run_shell_command;
 
 const DRILL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/operations/drill.py");
 
+/// Runs a script of `tests/operations` on the binary.
+fn assert_script_passes(script: &str, args: &str) {
+    let folder = concat!(env!("CARGO_MANIFEST_DIR"), "/../tests/operations");
+    let line = format!("python3 '{folder}/{script}' '{SQUALL}' {args}");
+    let shell = Shell::new();
+    assert!(run_shell_command(&line, &shell.path("")));
+}
+
+/// `.ci/run old-data` opens the archives of all releases.
+#[test]
+fn the_oldest_data_directories_open_whole() {
+    assert_script_passes("old_data.py", "ac70c69/raft-kv.tgz");
+}
+
 #[test]
 #[ignore = "slow: five clusters, each with a dozen steps"]
 fn every_system_is_resized_and_restored_under_load() {
