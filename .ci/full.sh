@@ -311,20 +311,26 @@ step_interruptions() {
   python3 tests/operations/interruptions.py "$squall" --systems "$1"
 }
 
-# Upgrades clusters from a release, and restores that release's backups.
-step_upgrades() {
-  local old=$target/upgrades/squall-$1
+# Opens the data directories and backups that earlier releases wrote.
+step_old_data() {
   use_dev_build
-  step_old_build "$1"
+  python3 tests/operations/old_data.py "$squall"
+}
+
+# Upgrades clusters from the latest release, and restores that release's backups.
+step_rolling_upgrade() {
+  local old=$target/upgrades/squall-$latest_release
+  use_dev_build
+  step_old_build
   # The binary is missing only if its build was excused.
   [[ ! -x $old ]] || python3 tests/operations/upgrade.py "$old" "$squall"
 }
 
 step_old_build() {
-  local old=$target/upgrades/squall-$1
-  [[ ! -x $old ]] && has_commit "$1" || return 0
+  local old=$target/upgrades/squall-$latest_release
+  [[ ! -x $old ]] && has_commit "$latest_release" || return 0
   mkdir -p "$target/upgrades"
-  build_commit "$1" "$old"
+  build_commit "$latest_release" "$old"
 }
 
 # Only a shallow clone or an exported tree is excused. Elsewhere, a missing commit fails its build.
@@ -334,7 +340,7 @@ has_commit() {
     excuse "the Git history lacks commit ${1:0:7}"
 }
 
-# build_commit COMMIT FILE: the commits share a build directory, and thus their dependencies.
+# build_commit COMMIT FILE: the build directory is kept, so a later release reuses its dependencies.
 build_commit() {
   local tree=$scratch/sources-$1 build=$target/upgrades/build
   mkdir -p "$tree"

@@ -106,8 +106,8 @@ steps interruptions:{chat,files,poll,queue,raft-kv,store}
 
 group upgrades
 tools clients
-builds dev-build old-build:{"${releases[0]}","${releases[-1]}"}
-steps upgrades:{"${releases[0]}","${releases[-1]}"}
+builds dev-build old-build
+steps old-data rolling-upgrade
 
 group deployment
 tools node clients docker
@@ -154,8 +154,3 @@ tools node browser
 
 extra site-sample
 tools node browser
-
-for release in "${releases[@]:1:${#releases[@]}-2}"; do
-  extra "upgrades:$release"
-  tools clients
-done

@@ -65,7 +65,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with:
-          # Some groups build earlier releases, so they need the whole history.
+          # The group `upgrades` builds the latest release, so it needs the history.
           fetch-depth: 0
       - uses: ./.github/actions/prepare
       - name: Stop Docker, because the checks start an engine of their own
