@@ -15,6 +15,10 @@ use crate::{ActorId, MachineClocks};
 /// | 5 | log entries with clock readings; keyspace notifications between members |
 pub const FEATURE_LEVEL: u32 = 5;
 
+/// The lowest [feature level](FEATURE_LEVEL) of a running member. Older members are rejected, but
+/// the stored data of every level still opens.
+pub const FEATURE_LEVEL_MIN: u32 = 4;
+
 /// The state of a cluster's member list. Members are only ever appended to the list, so an ID is
 /// never reused.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,7 +29,8 @@ pub struct Cluster {
     pub founders: usize,
     /// The members that are leaving or have been removed.
     pub retired: Vec<ActorId>,
-    /// The highest [feature level](FEATURE_LEVEL) that all members support.
+    /// The highest [feature level](FEATURE_LEVEL) that all members support. It is at least
+    /// [`FEATURE_LEVEL_MIN`].
     pub level: u32,
     /// The clocks of each member's machine, if known. Only real members know any.
     pub clocks: Vec<Option<MachineClocks>>,

@@ -78,7 +78,7 @@ pub mod task;
 
 pub use actor::{ActorId, EventNo, Lineage, Roster, Sender};
 pub use bytes::Bytes;
-pub use cluster::{Cluster, FEATURE_LEVEL};
+pub use cluster::{Cluster, FEATURE_LEVEL, FEATURE_LEVEL_MIN};
 pub use ctx::{Ctx, Files, QuorumRequest};
 pub use disk::{Bounds, Disk, DiskError, NoDisk, Position, READ_BYTES_MAX, Record};
 pub use driver::{

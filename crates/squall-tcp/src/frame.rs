@@ -56,7 +56,7 @@ pub(crate) struct Hello {
     pub(crate) incarnation_ids: Vec<u64>,
     /// The ID (0 for none) and number of the latest incarnation seen from each member.
     pub(crate) peer_incarnations: Vec<(u64, u32)>,
-    /// Older releases omit the notice, which amounts to feature level 0.
+    /// Releases at feature level 0 omit the notice. Their hellos are read in order to reject them.
     pub(crate) notice: ClusterNotice,
 }
 
@@ -67,7 +67,7 @@ pub(crate) const SHARED_DATA: &str = "squall-shared";
 /// The name of the message that carries a [`Heartbeat`].
 pub(crate) const HEARTBEAT: &str = "squall-heartbeat";
 
-/// The sender's condition, as JSON. It is sent only to members at feature level 2 or above.
+/// The sender's condition, as JSON.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Heartbeat {
     pub(crate) checkpoint: u64,
@@ -90,7 +90,7 @@ pub(crate) struct ClusterNotice {
     pub(crate) origin: u64,
     /// The member list, if it has ever changed.
     pub(crate) list: Option<MemberList>,
-    /// The name of the intended recipient. This and the following fields need feature level 2.
+    /// The name of the intended recipient.
     pub(crate) recipient: Option<String>,
     /// Whether the sender has recently heard from a majority of its cluster.
     pub(crate) has_majority: Option<bool>,

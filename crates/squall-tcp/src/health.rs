@@ -24,8 +24,7 @@ pub struct PeerReport {
     /// The condition of its disk.
     pub disk: DiskCondition,
     /// The value that it last [published](crate::Handle::set_heartbeat_payload). It is null if the
-    /// member has published nothing on its current connection, as is always true below feature
-    /// level 2.
+    /// member has published nothing on its current connection.
     pub published: Value,
 }
 

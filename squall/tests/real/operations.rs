@@ -30,6 +30,11 @@ fn the_oldest_data_directories_open_whole() {
 }
 
 #[test]
+fn a_peer_below_the_lowest_feature_level_is_rejected_with_the_upgrade_step() {
+    assert_script_passes("old_peer.py", "");
+}
+
+#[test]
 #[ignore = "slow: five clusters, each with a dozen steps"]
 fn every_system_is_resized_and_restored_under_load() {
     for_each_parallel(&["raft-kv chat queue", "store", "files"].map(str::to_owned), |systems| {

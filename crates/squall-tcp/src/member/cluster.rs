@@ -3,7 +3,7 @@
 use std::any::Any;
 
 use mio::Token;
-use squall_node::{Disk, DiskError, EventNo, FEATURE_LEVEL, Moment};
+use squall_node::{Disk, DiskError, EventNo, FEATURE_LEVEL, FEATURE_LEVEL_MIN, Moment};
 
 use super::{FIRST_LINK, Runtime};
 use crate::channel::Channel;
@@ -35,7 +35,10 @@ impl FeatureLevels {
     pub(super) fn load(disk: &mut dyn Disk, is_new: bool) -> Result<Self, DiskError> {
         let stored =
             disk.get(LEVEL_CELL)?.and_then(|cell| cell.try_into().ok()).map(u32::from_le_bytes);
-        let common = stored.unwrap_or(if is_new { FEATURE_LEVEL } else { 0 }).min(FEATURE_LEVEL);
+        // Members below the minimum are rejected, so they can only return after an upgrade.
+        let common = stored
+            .unwrap_or(if is_new { FEATURE_LEVEL } else { FEATURE_LEVEL_MIN })
+            .clamp(FEATURE_LEVEL_MIN, FEATURE_LEVEL);
         if stored.is_none() && is_new {
             disk.put(LEVEL_CELL, &common.to_le_bytes())?;
         }
@@ -50,6 +53,19 @@ impl FeatureLevels {
     pub(super) fn reported_level(&self, member: usize) -> Option<u32> {
         self.reported.get(member).copied().flatten()
     }
+}
+
+/// Checks that the sender of a notice can run beside this member. An error has the upgrade step.
+pub(super) fn check_feature_level(notice: &ClusterNotice) -> Result<(), String> {
+    if notice.level >= FEATURE_LEVEL_MIN {
+        return Ok(());
+    }
+    Err(format!(
+        "feature level {} is too old for a rolling upgrade to level {FEATURE_LEVEL}, which needs \
+         at least level {FEATURE_LEVEL_MIN}. Stop all members and start the new version on the \
+         same data, or first upgrade one member at a time to release 8911823",
+        notice.level
+    ))
 }
 
 impl Runtime<'_> {
@@ -122,10 +138,8 @@ impl Runtime<'_> {
         let levels = &mut self.peers.levels;
         levels.reported.resize(self.peers.links.len(), None);
         levels.reported[from] = Some(notice.level);
-        // An older member knows nothing about the others.
-        if notice.level > 0 {
-            levels.assumed = notice.common_level;
-        }
+        // An earlier release may still count a member that this one rejects.
+        levels.assumed = notice.common_level.max(FEATURE_LEVEL_MIN);
         let before = levels.common;
         self.reconfigure();
         if is_hello && (self.peers.levels.common != before || self.peers.list.version > 0) {
@@ -133,13 +147,11 @@ impl Runtime<'_> {
         }
     }
 
-    /// Sends the current notice to the members that can read it.
+    /// Sends the current notice to the other members.
     fn broadcast_notice(&mut self) {
         let stamp = self.time.clock.tick(wall_ns());
-        for (at, link) in self.peers.links.iter_mut().enumerate() {
-            if let Some(link) = link.as_mut().filter(|_| self.peers.levels.level_for(at) > 0) {
-                link.send_notice(stamp);
-            }
+        for link in self.peers.links.iter_mut().flatten() {
+            link.send_notice(stamp);
         }
     }
 

@@ -20,8 +20,6 @@ const INTERVAL: Duration = Duration::from_millis(250);
 const PEER_TIMEOUT: Duration = Duration::from_secs(3);
 /// A disk whose sync takes longer than this has stalled.
 const SYNC_TIME_MAX: Duration = Duration::from_secs(5);
-/// The feature level from which members send and accept heartbeats.
-pub(super) const FEATURE_LEVEL: u32 = 2;
 
 #[derive(Debug, Default)]
 pub(super) struct Heartbeats {
@@ -60,8 +58,8 @@ impl Runtime<'_> {
         let body =
             serde_json::to_vec(&self.build_heartbeat(now)).expect("JSON values always serialize");
         for (at, link) in self.peers.links.iter_mut().enumerate() {
-            let is_understood = self.peers.levels.reported_level(at) >= Some(FEATURE_LEVEL);
-            if let Some(link) = link.as_mut().filter(|it| is_understood && it.has_capacity(now)) {
+            let is_admitted = self.peers.levels.reported_level(at).is_some();
+            if let Some(link) = link.as_mut().filter(|it| is_admitted && it.has_capacity(now)) {
                 link.send_control_message(frame::HEARTBEAT, &body, self.time.clock.tick(wall_ns()));
             }
         }
@@ -106,13 +104,10 @@ impl Runtime<'_> {
         }
     }
 
-    /// Returns whether a member is reachable. Older followers send nothing to each other, so for
-    /// them the connection must do.
+    /// Returns whether a member is reachable.
     pub(super) fn is_responsive(&self, member: usize, now: Instant) -> bool {
         let is_linked = self.peers.links[member].as_ref().is_some_and(|link| link.is_up(now));
-        let is_older = self.peers.levels.level_for(member) < FEATURE_LEVEL;
-        member == self.options.me
-            || is_linked && (is_older || self.peers.heartbeats.is_recent(member, now))
+        member == self.options.me || is_linked && self.peers.heartbeats.is_recent(member, now)
     }
 
     pub(super) fn has_majority(&self) -> bool {

@@ -15,7 +15,6 @@ use squall_node::liveness::Liveness;
 use squall_node::{Duration, Instant};
 
 use super::Runtime;
-use super::heartbeats::FEATURE_LEVEL;
 use crate::frame;
 use crate::links::Link;
 use crate::os::ThreadProbe;
@@ -88,7 +87,7 @@ impl Shared {
 impl Runtime<'_> {
     /// Runs a step that may be slow, during which `self` has no links. Calls may be nested.
     pub(super) fn with_keepalive(&mut self, step: impl FnOnce(&mut Self)) {
-        let is_needed = self.peers.links.len() > 1 && self.peers.levels.common >= FEATURE_LEVEL;
+        let is_needed = self.peers.links.len() > 1;
         if is_needed {
             self.swap_links();
         }

@@ -6,6 +6,7 @@ use mio::Token;
 use squall_node::{ActorId, DiskError, DriverInput, IncomingMessage, Instant};
 
 use super::Runtime;
+use super::cluster::check_feature_level;
 use super::connections::{ConnectionRole, InboundConnection};
 use crate::channel::{HANDSHAKE, PASSWORD_REQUIRED};
 use crate::connection::{Connection, ReadStatus};
@@ -157,9 +158,9 @@ impl Runtime<'_> {
         greeted
     }
 
-    /// Validates a peer's hello, and drops any connection from its earlier incarnations.
-    fn admit_peer(&mut self, hello: &Hello) -> Result<ConnectionRole, String> {
-        let from = hello.from as usize;
+    /// Checks that a peer has the same founders, and a version that can run beside this one.
+    fn check_peer_is_compatible(&mut self, hello: &Hello) -> Result<(), String> {
+        // A former peer of any version is evidence of lost data, so that check comes first.
         let has_same_founders = hello.cluster == self.peers.cluster;
         match self.directory.check_former_peer(hello, has_same_founders) {
             Some(Admission::Misconfigured(why)) => return Err(self.stop_serving(why)),
@@ -169,6 +170,13 @@ impl Runtime<'_> {
         if !has_same_founders {
             return Err("the two members have different names in --members".to_owned());
         }
+        check_feature_level(&hello.notice)
+    }
+
+    /// Validates a peer's hello, and drops any connection from its earlier incarnations.
+    fn admit_peer(&mut self, hello: &Hello) -> Result<ConnectionRole, String> {
+        let from = hello.from as usize;
+        self.check_peer_is_compatible(hello)?;
         // Only a directory of this group, or one that is about to recover into it, takes its list.
         let is_recovering = self.directory.group == 0 && self.directory.is_replacement;
         if hello.group != 0 && (hello.group == self.directory.group || is_recovering) {

@@ -25,11 +25,9 @@ impl Runtime<'_> {
         let (peers, mut data) = (&mut self.peers, None);
         let is_due = peers.sharing.due.is_none_or(|due| due <= now);
         peers.sharing.sent.resize(peers.links.len(), 0);
-        for (at, (link, sent)) in peers.links.iter_mut().zip(&mut peers.sharing.sent).enumerate() {
-            // A member forgets the data when the connection ends. Older ones cannot read it.
-            let Some(link) =
-                link.as_mut().filter(|it| it.has_capacity(now) && peers.levels.level_for(at) > 0)
-            else {
+        for (link, sent) in peers.links.iter_mut().zip(&mut peers.sharing.sent) {
+            // A member forgets the data when the connection ends.
+            let Some(link) = link.as_mut().filter(|it| it.has_capacity(now)) else {
                 *sent = 0;
                 continue;
             };
