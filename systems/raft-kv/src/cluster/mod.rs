@@ -9,7 +9,6 @@ use std::sync::atomic::AtomicBool;
 
 use crate::http::{ROUTE_LIST, routes};
 use crate::message::PasswordCheck;
-use crate::server::serve_with_auth;
 use crate::state::VALUE_BYTES_MAX;
 use squall_tcp::{Handle, Options, ServeError};
 
@@ -49,9 +48,7 @@ pub const CLIENTS: ClientProfile = ClientProfile {
 
 /// Runs a member.
 fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failure> {
-    let member: ServeMember<'_> =
-        Box::new(|options, knows, stop, ready| serve_with_auth(options, knows, stop, ready));
-    serve_redis(start, ready, member)
+    serve_redis(start, ready, Box::new(crate::server::serve))
 }
 
 /// Runs a member with a Redis listener, plus an HTTP listener if there is a second address. With

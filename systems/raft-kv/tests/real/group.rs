@@ -67,7 +67,7 @@ impl Group {
         };
         let stop = Arc::new(AtomicBool::new(false));
         let is_over = Arc::clone(&stop);
-        let outcome = thread::spawn(move || serve(options, &is_over));
+        let outcome = thread::spawn(move || serve(options, None, &is_over, &mut |_, _| {}));
         self.running[at] = Some(RunningMember { stop, thread: outcome });
     }
 
