@@ -1,6 +1,6 @@
 //! Checkers that take a history and return a verdict.
 //!
-//! **For users** who check histories from Rust, without the `squall` binary.
+//! **Internal to squall.** Users reach it through `squall check` and `squall-workbench`.
 //!
 //! A checker reads a [`History`] and returns an [`Outcome`]: a [`Verdict`], the result map that the
 //! workbench saves, any [`Anomaly`]s found and, if the verdict is inconclusive, a [`Reason`] with a

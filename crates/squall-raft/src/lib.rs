@@ -2,7 +2,7 @@
 //! network partitions. "R" refers to the extended 2014 paper by Ongaro and Ousterhout, and "D" to
 //! Ongaro's dissertation.
 //!
-//! **For users** who host a Raft member in a node of their own. Most need only `squall-replica`.
+//! **Internal to squall.** The systems use it through `squall-replica`.
 //!
 //! A [`Raft`] is one member. It never blocks, reads a clock or opens a file. Its host passes each
 //! [`Input`] to [`Raft::step`], along with a [`Cx`] through which the member requests effects.

@@ -1,7 +1,7 @@
 //! A replicated state machine. Every response to a client remains valid even if nodes crash,
 //! restart or are partitioned.
 //!
-//! **For users** who replicate a state machine of their own.
+//! **Internal to squall.** The replicated systems of `squall run` are built on it.
 //!
 //! Implement [`State`], which applies commands and has no access to the network, and [`Service`],
 //! which translates client requests into commands and queries. The [`Replicated`] node does the
@@ -57,7 +57,8 @@
 //!   the leader, and only its effects are logged (`node/evaluation.rs`).
 //! - Requests that need a higher *feature level* than some member has are adapted or refused
 //!   (`Service::adapt_to_feature_level`). Their log entries are also marked, so that an older
-//!   member stops instead of diverging.
+//!   binary stops instead of diverging. That includes a rejected member, which may still receive
+//!   entries, and one that is started on newer data.
 //! - The commands that reach a leader in one step share a log entry if the state allows it
 //!   (`node/batch.rs`). No command waits for a later step.
 //! - A client's requests to one group take effect in order (`node/order.rs`, `groups/lanes.rs`).
