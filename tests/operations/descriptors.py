@@ -14,8 +14,6 @@ from timers import Delay, Expiry, IdleTime, Lease
 class System:
     client: type
     items: type
-    # Whether commit e95267b has the system.
-    is_in_e95267b: bool = True
     # The number of failures that five members tolerate.
     tolerated_failures: int = 2
     # The largest cluster in which every member has all the data, or `None` for any size.
@@ -58,7 +56,6 @@ SYSTEMS = {
     "files": System(
         FilesClient,
         FileItems,
-        is_in_e95267b=False,
         full_copy_members_max=0,
         await_redundancy=restore_redundancy,
         has_shards=True,

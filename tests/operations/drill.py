@@ -16,7 +16,6 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 from descriptors import SYSTEMS
 from harness.checks import Failure, require
 from harness.cluster import Cluster
-from harness.ports import HOST, free_port
 from harness.processes import execute, init_script, log_tails, program
 from load import Load
 
@@ -32,16 +31,12 @@ class Drill:
 
     def run(self):
         old = self.options.old
-        # Membership changes, snapshot backups and `files` came after e95267b.
-        has_operations = old and execute(old, "member", "--help").status == 0
-        if not (has_operations or self.system.is_in_e95267b):
-            old = None
         with self.cluster, self.load:
             self.cluster.start_all(old)
             self.load.start()
             self.continues("start (old version)" if old else "start")
             if old:
-                self.upgrade(has_operations)
+                self.upgrade()
             self.grow()
             self.replace_first()
             self.replace_leader()
@@ -50,14 +45,10 @@ class Drill:
             self.fail_members()
             self.recover_from_survivor()
 
-    def upgrade(self, has_operations):
+    def upgrade(self):
         members, backups = self.cluster.running(), []
         for count, member in enumerate(members):
-            if has_operations:
-                backups.append(self.back_up_with_old_binary(count))
-            elif member is members[-1]:
-                addition = f"early={HOST}:{free_port()}"
-                self.cluster.operate("member", "add", addition).refused("upgrade it first")
+            backups.append(self.back_up_with_old_binary(count))
             member.stop()
             self.cluster.start(member)
             self.continues(f"upgrade {member.name}")

@@ -88,23 +88,14 @@ pub trait Service {
         None
     }
 
-    /// Called for each request while some member is below
-    /// [feature level](squall_node::FEATURE_LEVEL) 1. May replace the request with an equivalent
-    /// one that those members support.
+    /// Called for each request while some member is below the current
+    /// [feature level](squall_node::FEATURE_LEVEL). `level` is the highest that all members
+    /// support. May replace the request with an equivalent one that those members support.
     ///
     /// # Errors
     /// Returns a refusal for the client if there is no such request.
-    fn adapt_to_older_members(_request: &mut Self::Message) -> Result<(), Refusal> {
+    fn adapt_to_feature_level(_request: &mut Self::Message, _level: u32) -> Result<(), Refusal> {
         Ok(())
-    }
-
-    /// Like [`Service::adapt_to_older_members`], but called while some member is below the current
-    /// feature level. `level` is the highest that all members support.
-    ///
-    /// # Errors
-    /// Returns a refusal for the client if those members support no equivalent request.
-    fn adapt_to_feature_level(request: &mut Self::Message, level: u32) -> Result<(), Refusal> {
-        if level == 0 { Self::adapt_to_older_members(request) } else { Ok(()) }
     }
 
     /// Converts the state's result into a response.

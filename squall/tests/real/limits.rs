@@ -29,7 +29,7 @@ fn info_field(cluster: &Cluster, at: usize, name: &str) -> String {
 
 /// Returns a member that forwards its requests.
 fn follower(cluster: &Cluster) -> usize {
-    // Each member refuses streams until it knows the other's feature level.
+    // A write through each member waits until both know the leader.
     (0..2).for_each(|at| drop(cluster.call(at, &[b"XADD", b"ready", b"*", b"a", b"b"])));
     usize::from(info_field(cluster, 0, "raft_leader") == "n0")
 }

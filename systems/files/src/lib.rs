@@ -108,8 +108,6 @@ fn serve(start: StartConfig, ready: &mut dyn FnMut(Handle)) -> Result<(), Failur
     let server = Server::new(
         Arc::clone(&store),
         Arc::clone(&disk),
-        Arc::clone(&facts),
-        handle.clone(),
         (credentials, entry.tls.is_some()),
         names,
     );

@@ -12,7 +12,7 @@ use squall_cluster::{lock, stop};
 use squall_node::Field;
 use squall_shards::index::Query;
 use squall_shards::{Membership, Store};
-use squall_tcp::{ClusterOverview, Handle, MemberEntry, MemberList, MembershipState};
+use squall_tcp::{Handle, MemberEntry, MemberList, MembershipState};
 use tokio::runtime;
 
 use crate::disk::{Disk, DiskOwner};
@@ -24,16 +24,12 @@ const INTERVAL: Duration = Duration::from_millis(250);
 const STARTUP_INTERVAL: Duration = Duration::from_millis(20);
 /// The time between two searches for expired multipart uploads.
 const EXPIRY_INTERVAL: Duration = Duration::from_secs(60);
-/// The feature level at which members accept upload IDs with a prefix.
-const PREFIXED_IDS_LEVEL: u32 = 2;
 
 /// The facts that the supervisor keeps current.
 #[derive(Debug)]
 pub(crate) struct MemberStatus {
     pub(crate) membership: Mutex<Membership>,
     pub(crate) is_removal_pending: AtomicBool,
-    /// Whether all members accept upload IDs with a prefix.
-    pub(crate) has_prefixed_ids: AtomicBool,
     /// Whether the shards may belong to another cluster, in which case they must not be served.
     pub(crate) may_be_foreign: AtomicBool,
     /// Whether the index is known to be at least as new as the shards.
@@ -54,18 +50,11 @@ pub(crate) fn shard_membership(list: &MemberList) -> Membership {
     }
 }
 
-/// Returns whether every member, running or not, has at least this feature level.
-pub(crate) fn all_support_feature_level(overview: &ClusterOverview, level: u32) -> bool {
-    let mut members = overview.list.members.iter().zip(&overview.levels);
-    members.all(|(member, own)| member.standing == MembershipState::Removed || *own >= level)
-}
-
 impl MemberStatus {
     pub(crate) fn new(membership: Membership, disk: &Disk) -> Self {
         Self {
             membership: Mutex::new(membership),
             is_removal_pending: false.into(),
-            has_prefixed_ids: false.into(),
             may_be_foreign: disk.owner().is_some().into(),
             may_collect: false.into(),
             failure: OnceLock::new(),
@@ -181,9 +170,6 @@ fn watch_members(handle: &Handle, facts: &MemberStatus) {
         let is_leaving =
             overview.list.members.iter().any(|it| it.standing == MembershipState::Leaving);
         facts.is_removal_pending.store(is_leaving, Relaxed);
-        facts
-            .has_prefixed_ids
-            .store(all_support_feature_level(&overview, PREFIXED_IDS_LEVEL), Relaxed);
         thread::sleep(INTERVAL);
     }
 }

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 use squall_node::{Form, Refusal, Wire, WireError, code};
-use squall_replica::{Priority, Service, StateOperation, needs_upgrade};
+use squall_replica::{Priority, Service, StateOperation};
 
 use crate::codec::{Codec, choice, decode_exact};
 use crate::command::FULL_SEARCH_LEVEL;
@@ -134,17 +134,6 @@ impl Service for QueueService {
         )
     }
 
-    fn adapt_to_older_members(request: &mut ServiceMessage) -> Result<(), Refusal> {
-        match request {
-            ServiceMessage::Query(query) | ServiceMessage::Command(Command::Look(query))
-                if query.requires_upgrade() =>
-            {
-                Err(needs_upgrade())
-            }
-            _ => Ok(()),
-        }
-    }
-
     fn adapt_to_feature_level(request: &mut ServiceMessage, level: u32) -> Result<(), Refusal> {
         if level < FULL_SEARCH_LEVEL
             && let ServiceMessage::Wait { wanted, .. }
@@ -152,7 +141,7 @@ impl Service for QueueService {
         {
             wanted.limit_search();
         }
-        if level == 0 { Self::adapt_to_older_members(request) } else { Ok(()) }
+        Ok(())
     }
 
     fn answer(answer: QueueResponse) -> ServiceMessage {

@@ -130,22 +130,7 @@ impl Service for Kv {
         is_certain.then_some(Command::Done(true))
     }
 
-    fn adapt_to_older_members(request: &mut Command) -> Result<(), Refusal> {
-        Self::adapt_to_feature_level(request, 0)
-    }
-
     fn adapt_to_feature_level(request: &mut Command, level: u32) -> Result<(), Refusal> {
-        #[cfg(feature = "doors")]
-        if level == 0 {
-            crate::redis::replace_lock_scripts(request);
-        }
-        #[cfg(feature = "doors")]
-        if level < 4 {
-            request.expand_repeated_scripts();
-        }
-        if level < 3 {
-            request.replace_flushdb_with_flushall();
-        }
         if request.feature_level() > level { Err(needs_upgrade()) } else { Ok(()) }
     }
 

@@ -10,7 +10,7 @@ use squall_raft_kv::state::{Kv, Store};
 use squall_replica::groups::{
     AnnouncementParts, Groups, KeyAccess, ShardedService, Version, Versioned,
 };
-use squall_replica::{Service, StateOperation, needs_upgrade};
+use squall_replica::{Service, StateOperation};
 
 use crate::keys::{AccessedKeys, accessed_keys};
 use crate::scan;
@@ -27,9 +27,6 @@ pub fn launcher(make: Box<dyn Fn() -> Node + Send + Sync>) -> Launcher {
 /// The service that routes client messages to groups by key.
 #[derive(Clone, Copy, Debug)]
 pub struct ShardRouter;
-
-/// The feature level at which a leader passes published messages on to the other members.
-const PUBLISH_LEVEL: u32 = 3;
 
 /// The error for a request whose keys are in different slots.
 const CROSS_SLOT: &str = "CROSSSLOT Keys in request don't hash to the same slot";
@@ -64,14 +61,7 @@ impl Service for ShardRouter {
         Kv::answer_in_advance(request)
     }
 
-    fn adapt_to_older_members(request: &mut Command) -> Result<(), Refusal> {
-        Kv::adapt_to_older_members(request)
-    }
-
     fn adapt_to_feature_level(request: &mut Command, level: u32) -> Result<(), Refusal> {
-        if level < PUBLISH_LEVEL && request.has_publish() {
-            return Err(needs_upgrade());
-        }
         Kv::adapt_to_feature_level(request, level)
     }
 

@@ -99,10 +99,7 @@ impl ClusterReport {
 
     /// Checks that the present members allow any change.
     fn check_members_allow_change(&self) -> Result<(), Error> {
-        for (at, MemberEntry { name, address, disk, .. }) in self.current_members() {
-            if *disk != 0 && self.levels[at] == 0 {
-                return refuse(format!("{name} runs an older version; upgrade it first"));
-            }
+        for (_, MemberEntry { name, address, .. }) in self.current_members() {
             if !is_routable(address) {
                 return refuse(format!(
                     "new members could not reach {name} at {address}; change it in --members"
@@ -280,15 +277,5 @@ mod tests {
             assert!(report.members_after_change(&change, 1).unwrap().is_none());
         }
         assert!(refusal_message(&report, &join(8), 1).contains("--recover n4"));
-    }
-
-    #[test]
-    fn an_older_member_blocks_changes() {
-        let report = ClusterReport {
-            levels: vec![FEATURE_LEVEL, 0, FEATURE_LEVEL],
-            ..sample_report([true; 3])
-        };
-        let add = MembershipChange::Add { name: "n4".into(), address: "host4:1".into() };
-        assert!(refusal_message(&report, &add, 1).starts_with("n2 runs an older version"));
     }
 }

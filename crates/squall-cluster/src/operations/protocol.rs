@@ -56,7 +56,7 @@ pub(super) struct ClusterReport {
     pub(super) is_connected: Vec<bool>,
     pub(super) levels: Vec<u32>,
     pub(super) groups: Vec<GroupReport>,
-    /// The cluster's ID, and each member's problem. Members below feature level 2 omit both.
+    /// The cluster's ID, and each member's problem.
     #[serde(default)]
     pub(super) cluster: u64,
     #[serde(default)]

@@ -74,11 +74,11 @@ pub(crate) fn query_status(handle: &Handle) -> Option<Status> {
     }
 }
 
-/// Returns the problem in a member's heartbeats. One below feature level 2 sends none.
-fn detect_problem(member: &PeerReport, level: u32) -> Option<MemberProblem> {
+/// Returns the problem in a member's heartbeats.
+fn detect_problem(member: &PeerReport) -> Option<MemberProblem> {
     match (member.disk, ReplicaHealth::from_peer_report(member)) {
         (DiskCondition::Stalled, _) => Some(MemberProblem::DiskStalled),
-        (_, None) => (level >= 2 && member.silence.is_some()).then_some(MemberProblem::Starting),
+        (_, None) => member.silence.is_some().then_some(MemberProblem::Starting),
         (_, Some(replicas)) if replicas.is_recovering => Some(MemberProblem::Recovering),
         (_, Some(replicas)) if replicas.is_outvoted => Some(MemberProblem::Diverged),
         (disk, _) => (disk == DiskCondition::Full).then_some(MemberProblem::DiskFull),
@@ -135,8 +135,7 @@ impl Server {
         };
         let (system, groups) = (self.system.name.to_owned(), status.groups.into_iter().map(group));
         let roll_call = self.handle.cluster_health().ok_or_else(not_running_error)?;
-        let problems =
-            roll_call.members.iter().zip(&levels).map(|(it, level)| detect_problem(it, *level));
+        let problems = roll_call.members.iter().map(detect_problem);
         let (groups, problems, cluster) = (groups.collect(), problems.collect(), roll_call.cluster);
         Ok(ClusterReport { system, list, me, is_connected, levels, groups, cluster, problems })
     }

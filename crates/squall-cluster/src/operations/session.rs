@@ -126,15 +126,10 @@ impl Session {
     /// Connects to the leader of a group.
     pub(super) fn connect_to_leader(&mut self, group: u16) -> Result<Channel, Error> {
         let channel = self.reconnect_and_refresh()?;
-        let ClusterReport { groups, list, me, is_connected, levels, .. } = &self.report;
+        let ClusterReport { groups, list, me, .. } = &self.report;
         let leader = groups.get(usize::from(group)).and_then(|group| group.leader);
         if leader == Some(*me) {
             return Ok(channel);
-        }
-        let is_old = |at| is_connected.get(at) == Some(&true) && levels[at] == 0;
-        if let Some(at) = leader.filter(|at| is_old(*at)) {
-            let name = &list.members[at].name;
-            return Err(Error::Refused(format!("{name} runs an older version; upgrade it first")));
         }
         let leader = leader.and_then(|leader| list.members.get(leader));
         let address =

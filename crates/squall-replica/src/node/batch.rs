@@ -100,7 +100,7 @@ impl<S: Service> Batch<S> {
         self.needs_header = false;
     }
 
-    /// Returns the entry. A single command needs no header, so older members can read it.
+    /// Returns the entry. A single command needs no header.
     fn entry(&self) -> &[u8] {
         let is_single = self.requests.len() == 1 && !self.needs_header;
         &self.entry[if is_single { FIRST_RECORD_OFFSET } else { 0 }..]

@@ -363,7 +363,7 @@ impl<S: Service> Group<S> {
         let client = &pending.forward.id.owner.client;
         let number = pending.forward.id.number?;
         let is_suitable = pending.forward.origin.is_none()
-            && self.can_share_entries(ctx.cluster().level)
+            && self.can_share_entries()
             && self.memory.as_ref().is_none_or(|it| it.has_room_for(IN_PLACE_FREE_BYTES_MIN))
             && !self.is_far_behind()
             && S::State::should_evaluate_in_place(command);

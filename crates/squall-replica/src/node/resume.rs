@@ -11,8 +11,6 @@ use super::{Group, Replicated};
 use crate::record::{Event, IdPolicy, restore_marker_entry};
 use crate::service::Service;
 
-/// The feature level at which members can read the entry.
-const RESUME_LEVEL: u32 = 2;
 /// The feature level at which members can read [`IdPolicy::Skip`].
 const SKIP_IDS_LEVEL: u32 = 5;
 
@@ -50,8 +48,7 @@ impl<S: Service> Group<S> {
     /// which case no request may be served.
     pub(super) fn propose_resume(&mut self, ctx: &mut Ctx<'_, Replicated<S>>) -> bool {
         let Some(restore) = self.restored else { return true };
-        if self.is_resume_proposed() || !self.raft.is_leader() || ctx.cluster().level < RESUME_LEVEL
-        {
+        if self.is_resume_proposed() || !self.raft.is_leader() {
             return true;
         }
         let ids =

@@ -93,7 +93,7 @@ impl<S: Service> Group<S> {
             self.evaluator.on_refused(self.log_end(), self.batch.len());
             return self.respond(ctx, pending.from, Err(needs_upgrade()));
         }
-        let is_shared = self.can_share_entries(level) && S::State::can_batch(command);
+        let is_shared = self.can_share_entries() && S::State::can_batch(command);
         if !is_shared {
             self.propose_batch(ctx);
         }
@@ -114,9 +114,9 @@ impl<S: Service> Group<S> {
         }
     }
 
-    /// Returns whether a command may join the batch, given the cluster's feature level.
-    pub(super) fn can_share_entries(&self, level: u32) -> bool {
-        level >= BATCH_LEVEL && !self.is_low_on_space() && !self.raft.is_transferring_leadership()
+    /// Returns whether a command may join the batch.
+    pub(super) fn can_share_entries(&self) -> bool {
+        !self.is_low_on_space() && !self.raft.is_transferring_leadership()
     }
 
     /// Reserves memory for the record of `size` bytes that was just encoded, or removes it from the

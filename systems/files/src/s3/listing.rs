@@ -158,13 +158,13 @@ pub(super) async fn list_uploads(server: &Server, call: &S3Request<'_>) -> Reply
     if let Some(last) = page.0.last().filter(|_| page.1) {
         parts.extend([
             key_element(call, "NextKeyMarker", &last.key),
-            element("NextUploadIdMarker", multipart::format_upload_id(server, last.number)),
+            element("NextUploadIdMarker", multipart::format_upload_id(last.number)),
         ]);
     }
     parts.extend(common_elements(call, &page, &|upload| {
         let fields = [
             key_element(call, "Key", &upload.key),
-            element("UploadId", multipart::format_upload_id(server, upload.number)),
+            element("UploadId", multipart::format_upload_id(upload.number)),
             xml::time_element("Initiated", upload.time_ms),
             element("StorageClass", "STANDARD"),
             xml::owner_element("Owner"),

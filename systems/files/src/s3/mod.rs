@@ -38,7 +38,6 @@ use axum::response::{IntoResponse, Response};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, join};
 use squall_shards::Store;
-use squall_tcp::Handle;
 use tokio::sync::Semaphore;
 use tower_service::Service;
 
@@ -52,7 +51,6 @@ use self::payload::Payload;
 use self::request::S3Request;
 pub(crate) use self::request::now_ms;
 use crate::disk::Disk;
-use crate::supervisor::MemberStatus;
 
 /// Maximum number of uploads, and of downloads, that are not small. Each holds a few extents in
 /// memory, and further ones wait. One whose client is idle does not count.
@@ -64,8 +62,6 @@ const OPEN_UPLOADS_MAX: usize = 512;
 pub(crate) struct Server {
     store: Arc<Store>,
     disk: Arc<Disk>,
-    status: Arc<MemberStatus>,
-    handle: Handle,
     credentials: Credentials,
     /// The names of all members.
     members: Vec<String>,
@@ -82,8 +78,6 @@ impl Server {
     pub(crate) fn new(
         store: Arc<Store>,
         disk: Arc<Disk>,
-        status: Arc<MemberStatus>,
-        handle: Handle,
         (credentials, is_tls): (Credentials, bool),
         members: Vec<String>,
     ) -> Self {
@@ -93,8 +87,6 @@ impl Server {
         Self {
             store,
             disk,
-            status,
-            handle,
             credentials,
             members,
             is_tls,

@@ -1,7 +1,5 @@
 //! Multipart uploads.
 
-use std::sync::atomic::Ordering::Relaxed;
-
 use axum::http::StatusCode;
 use axum::response::IntoResponse;
 use data_encoding::HEXLOWER_PERMISSIVE as HEX;
@@ -21,12 +19,11 @@ const PARTS_MAX: u16 = 10_000;
 /// Precedes an upload's number, since some SDKs convert any id that looks like one.
 const ID_PREFIX: &str = "upload-";
 
-/// Returns an upload's id. Older members accept only the number itself.
-pub(super) fn format_upload_id(server: &Server, number: u64) -> String {
-    let prefix = if server.status.has_prefixed_ids.load(Relaxed) { ID_PREFIX } else { "" };
-    format!("{prefix}{number}")
+pub(super) fn format_upload_id(number: u64) -> String {
+    format!("{ID_PREFIX}{number}")
 }
 
+/// Also accepts a bare number, which identifies an upload that began under an earlier release.
 pub(super) fn parse_upload_id(id: &str) -> Option<u64> {
     id.strip_prefix(ID_PREFIX).unwrap_or(id).parse().ok()
 }
@@ -55,7 +52,7 @@ pub(super) async fn create_upload(server: &Server, call: &S3Request<'_>) -> Repl
     };
     Ok(bucket_and_key_elements(call)
         .into_iter()
-        .chain([element("UploadId", format_upload_id(server, id))])
+        .chain([element("UploadId", format_upload_id(id))])
         .collect::<Xml>()
         .into_response("InitiateMultipartUploadResult"))
 }

@@ -3,8 +3,7 @@
 use axum::http::StatusCode;
 use axum::http::header::CONTENT_TYPE;
 use axum::response::IntoResponse;
-use squall_shards::index::{SETTINGS_LEVEL, Setting};
-use tokio::task::spawn_blocking;
+use squall_shards::index::Setting;
 
 use super::bucket_policy::BucketPolicy;
 use super::cors::Cors;
@@ -13,7 +12,6 @@ use super::lifecycle::Lifecycle;
 use super::payload::Payload;
 use super::request::S3Request;
 use super::{Reply, Server, buckets};
-use crate::supervisor::all_support_feature_level;
 
 /// Maximum sizes of the documents. Larger ones are rejected.
 const RULES_BYTES_MAX: usize = 64 << 10;
@@ -83,27 +81,14 @@ impl SettingDescriptor {
     ) -> Reply {
         let document = payload.read_text_up_to(self.bytes_max).await?;
         (self.validate)(&document, &call.bucket)?;
-        check_feature_level(server, &call.bucket).await?;
+        buckets::check_bucket_exists(server, &call.bucket).await?;
         server.store.execute(self.setting.to_put_command(&call.bucket, document)).await?;
         Ok(self.stored.into_response())
     }
 
     pub(super) async fn delete(&self, server: &Server, call: &S3Request<'_>) -> Reply {
-        check_feature_level(server, &call.bucket).await?;
+        buckets::check_bucket_exists(server, &call.bucket).await?;
         server.store.execute(self.setting.to_delete_command(&call.bucket)).await?;
         Ok(StatusCode::NO_CONTENT.into_response())
     }
-}
-
-/// Fails unless the bucket exists and every member can apply a change to its settings.
-async fn check_feature_level(server: &Server, bucket: &str) -> Result<(), Error> {
-    // The read comes first, since a new member knows the levels only after it reaches the leader.
-    buckets::check_bucket_exists(server, bucket).await?;
-    let handle = server.handle.clone();
-    let overview = spawn_blocking(move || handle.overview()).await.ok().flatten();
-    if overview.is_some_and(|overview| all_support_feature_level(&overview, SETTINGS_LEVEL)) {
-        return Ok(());
-    }
-    let why = format!("bucket settings need feature level {SETTINGS_LEVEL}; upgrade every member");
-    Err(squall_shards::Error::Unavailable(why).into())
 }

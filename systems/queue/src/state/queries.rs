@@ -29,11 +29,6 @@ impl Query {
     pub fn oldest_ready() -> Self {
         Self::Reserved { tube: READY_PREFIX.to_owned(), after: 0, most: 1 }
     }
-
-    /// Returns whether members at feature level 0 lack this query.
-    pub(crate) fn requires_upgrade(&self) -> bool {
-        matches!(self, Self::Reserved { tube, .. } if tube.starts_with('\0'))
-    }
 }
 
 impl Queue {

@@ -69,8 +69,8 @@ impl Target {
         let is_cluster = shards.iter().any(|shard| shard.is_cluster);
         if database > 0 && (is_cluster || select_database(&mut client, database)?.is_none()) {
             let text = format!(
-                "the backup has keys in database {database}, which this store lacks; a cluster, or \
-                 a store with members of older versions, has only database 0"
+                "the backup has keys in database {database}, which this store lacks; a cluster has \
+                 only database 0"
             );
             return Err(AttemptError::Fatal(io::Error::new(io::ErrorKind::Unsupported, text)));
         }

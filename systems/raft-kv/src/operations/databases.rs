@@ -58,6 +58,7 @@ impl Command {
     }
 
     /// Replaces `FLUSHDB` with `FLUSHALL`, which is the same while there is only one database.
+    #[cfg(feature = "doors")]
     pub(crate) fn replace_flushdb_with_flushall(&mut self) {
         if let Self::Exec(transaction) = self {
             transaction.words.iter_mut().for_each(Self::replace_flushdb_with_flushall);

@@ -26,9 +26,7 @@ use crate::operations::databases::SELECT;
 use crate::store::rewrite_to_resolve_ids;
 pub use adapter::{AuthenticatedRedis, PasswordCheck, Redis};
 use pipeline::{Followup, Pipeline};
-pub(crate) use scripts::{
-    COMMANDS as SCRIPT_COMMANDS, Script, replace_lock_scripts, translate_for_script, write_result,
-};
+pub(crate) use scripts::{COMMANDS as SCRIPT_COMMANDS, Script, translate_for_script, write_result};
 pub(crate) use subscribers::{Subscribers, receiver_count};
 use subscriptions::{Subscriptions, subscribes_to_notifications};
 use transaction::{Session, TransactionStep};

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::time::Duration;
 
 use squall_node::Refusal;
-use squall_wire::resp::{REQUEST_BYTES_MAX, Reply, write_reply};
+use squall_wire::resp::{Reply, write_reply};
 
 use super::{commands, replies};
 use crate::commands::{CommandSpec, Context, KeyPositions, ParseResult, Request, arity_error};
@@ -31,12 +31,6 @@ pub(crate) struct Script<'s> {
 }
 
 impl<'s> Script<'s> {
-    fn encode(&self) -> Command {
-        let Job { source, keys, args, is_resp3, is_compile_only } = self.job;
-        let flags = [is_resp3, is_compile_only, self.is_readonly, self.is_in_cluster];
-        script_call(flags, source.to_vec(), keys.len(), keys.iter().chain(args).cloned())
-    }
-
     /// Decodes the arguments of a call to [`SCRIPT`].
     pub(crate) fn decode(words: &'s [Vec<u8>]) -> Option<Self> {
         let [flags, source, count, rest @ ..] = words else { return None };
@@ -70,7 +64,7 @@ fn script_call(
 }
 
 /// A transaction contains a copy of the source for each use of a script, up to this total. Later
-/// uses refer to the first, which needs feature level 4.
+/// uses refer to the first.
 const COPIED_SOURCE_BYTES_MAX: usize = 4 << 20;
 
 /// Returns the first distinct sources in these commands, as many as a byte can refer to.
@@ -94,27 +88,6 @@ impl Command {
                 script_sources(transaction.words.iter()).into_iter().map(<[u8]>::to_vec).collect()
             }
             _ => Vec::new(),
-        }
-    }
-
-    /// Gives each [`REPEATED_SCRIPT`] call its own copy of the source, for older members. Does
-    /// nothing if the transaction would become too long.
-    pub(crate) fn expand_repeated_scripts(&mut self) {
-        let sources = self.repeated_script_sources();
-        let (Self::Exec(transaction), false) = (self, sources.is_empty()) else { return };
-        let mut encoded = Vec::new();
-        transaction.encode(&mut encoded);
-        let repeated = transaction.words.iter().filter_map(|word| word.as_call(REPEATED_SCRIPT));
-        let repeated = repeated.filter_map(|args| Script::decode_repeated(args, &sources));
-        if encoded.len() + repeated.map(|it| it.job.source.len()).sum::<usize>() > REQUEST_BYTES_MAX
-        {
-            return;
-        }
-        for word in &mut transaction.words {
-            let repeated = word.as_call(REPEATED_SCRIPT);
-            if let Some(script) = repeated.and_then(|it| Script::decode_repeated(it, &sources)) {
-                *word = script.encode();
-            }
         }
     }
 }
@@ -301,16 +274,5 @@ pub(crate) fn write_result(out: &mut Vec<u8>, result: &Result<Command, Refusal>)
     match result {
         Ok(command) => replies::write_response(out, command, false),
         Err(refusal) => write_reply(out, Reply::Error(&replies::format_refusal(refusal)), false),
-    }
-}
-
-/// Replaces the scripts that release or extend a lock with commands that older members support.
-pub(crate) fn replace_lock_scripts(request: &mut Command) {
-    if let Command::Exec(transaction) = request {
-        return transaction.words.iter_mut().for_each(replace_lock_scripts);
-    }
-    let script = request.as_call(SCRIPT).and_then(Script::decode).filter(|it| !it.is_readonly);
-    if let Some(command) = script.and_then(|script| script::to_lock_command(script.job)) {
-        *request = command;
     }
 }

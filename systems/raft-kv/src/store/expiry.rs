@@ -78,12 +78,6 @@ impl TimeUnit {
     }
 }
 
-/// Parses an expiry given in milliseconds from now.
-#[cfg(feature = "doors")]
-pub(crate) fn parse_ttl_ms(time: &[u8]) -> Result<Expiry, String> {
-    parse_positive_expiry("pexpire", TimeUnit::MILLISECONDS, time)
-}
-
 fn expire_time_error(name: &str) -> String {
     format!("ERR invalid expire time in '{name}' command")
 }
@@ -192,7 +186,7 @@ impl Database {
         Command::Changed(u64::from(is_meant))
     }
 
-    /// Executes [`Change::Extend`].
+    /// Executes [`Change::Extend`], which occurs in the logs of earlier releases.
     pub(super) fn extend_expiry(&mut self, change: &Change) -> Result<Command, Refusal> {
         let Change::Extend { key, expected, ms, unix_ms, adds, only_volatile } = change else {
             return Err(not_a_request_error());

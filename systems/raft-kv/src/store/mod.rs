@@ -46,8 +46,6 @@ pub(crate) use changes::parse_i64;
 pub(crate) use collections::streams::rewrite_to_resolve_ids;
 pub(crate) use database::{Database, topic_in_database};
 #[cfg(feature = "doors")]
-pub(crate) use expiry::parse_ttl_ms;
-#[cfg(feature = "doors")]
 pub(crate) use glob::{PATTERN_BYTES_MAX, matches};
 use strings::value::StringRef;
 pub(crate) use usage::is_removal_only;

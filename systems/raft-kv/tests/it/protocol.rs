@@ -3,8 +3,7 @@
 
 use squall_node::{Refusal, View, code};
 use squall_raft_kv::message::{Command, Dialect, Redis};
-use squall_raft_kv::state::Kv;
-use squall_replica::{Message, Service};
+use squall_replica::Message;
 use squall_tcp::{DecodeStep, Protocol, RequestReadiness};
 
 /// Sends the lines in order on one connection, and returns the result of each.
@@ -139,25 +138,7 @@ fn basic_commands_keep_their_original_encoding() {
 }
 
 #[test]
-fn only_lock_scripts_run_while_a_member_is_older() {
-    let adapted = |line: &str| {
-        let step = Redis.decode(&mut Dialect::default(), format!("{line}\r\n").as_bytes());
-        let DecodeStep::Ask { request: Message::Client(mut word), .. } = step else {
-            panic!("{line}")
-        };
-        Kv::adapt_to_older_members(&mut word).ok().map(|()| word)
-    };
-    let release = "\"if redis.call('get',KEYS[1])==ARGV[1] then return \
-                   redis.call('del',KEYS[1]) else return 0 end\"";
-    let word = Some(Command::DelIfEq { key: b"lock".to_vec(), expected: b"me".to_vec() });
-    assert_eq!(adapted("DELIFEQ lock me"), word);
-    assert_eq!(adapted(&format!("EVAL {release} 1 lock me")), word);
-    let heard = send_lines(&[&format!("SCRIPT LOAD {release}")]);
-    let hash = heard[0].lines().nth(1).unwrap();
-    assert_eq!(adapted(&format!("EVALSHA {hash} 1 lock me")), word);
-    for added in ["EVAL \"return 1\" 0", "PUBLISH news hi", "SETBIT k 1 1"] {
-        assert_eq!(adapted(added), None, "{added}");
-    }
+fn an_unknown_script_hash_is_an_error() {
     assert_replies(&[("EVALSHA 0000000000000000000000000000000000000000 1 lock me", "-NOSCRIPT")]);
 }
 

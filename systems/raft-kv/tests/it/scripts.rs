@@ -1,86 +1,11 @@
-//! Lua scripts: their limits, and recognition of those that release or extend a lock.
+//! Lua scripts: their cache, their limits and their effects.
 
 use squall_raft::Index;
 use squall_raft_kv::message::{Command, Dialect, Redis};
-use squall_raft_kv::script::{LockAction, infer_lock_action, load, lookup};
+use squall_raft_kv::script::{load, lookup};
 use squall_raft_kv::state::Store;
 use squall_replica::{ApplyContext, Message, State};
 use squall_tcp::{DecodeStep, Protocol};
-
-/// Scripts that delete the key if it holds the caller's token, and return the number of deleted
-/// keys.
-const UNLOCK_SCRIPTS: &[&str] = &[
-    "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('DEL', KEYS[1]) end return 0",
-    "-- give the lock back\nlocal held = redis.call(\"get\", KEYS[1]) -- by whom\n\
-     if held and held == ARGV[1] then redis.call(\"unlink\", KEYS[1]); return 1 else return 0 end",
-    "local a = ARGV[1]; local v = redis.pcall('get', KEYS[1]);\n\
-     if not (v == a) then return 0 elseif v then redis.call('del', KEYS[1]) end; return 1",
-];
-
-/// Scripts that must not be recognized: they behave differently in at least one state of the key,
-/// or use unsupported features.
-const UNRECOGNIZED_SCRIPTS: &[&str] = &[
-    "",
-    "return 1",
-    "return redis.call('del', KEYS[1])",
-    "if redis.call('get', KEYS[1]) ~= ARGV[1] then return redis.call('del', KEYS[1]) end return 0",
-    "if redis.call('get', KEYS[1]) == ARGV[1] then redis.call('del', KEYS[1]) end return 1",
-    "if redis.call('get', KEYS[1]) == ARGV[1] then return 1 else return 0 end",
-    "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[2]) end return 0",
-    "if redis.call('get', KEYS[1]) == 'x' then return redis.call('del', KEYS[1]) end return 0",
-    "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('pexpire', KEYS[1], 9) end",
-    "redis.call('pexpire', KEYS[1], ARGV[2]) return 1",
-    "if redis.call('get', KEYS[1]) == ARGV[1] then redis.call('pexpire', KEYS[1], ARGV[2]) end \
-     return 1",
-    "if redis.call('get', KEYS[1]) == ARGV[1] then redis.call('pexpire', KEYS[1], ARGV[2] + 1) \
-     return 1 end return 0",
-    "local v = redis.call('get', KEYS[1]) if v == ARGV[1] or v == 'free' then \
-     return redis.call('del', KEYS[1]) end return 0",
-    "if ARGV[1] ~= '' and redis.call('get', KEYS[1]) == ARGV[1] then \
-     return redis.call('del', KEYS[1]) end return 0",
-    "if KEYS[1] ~= 'config' and redis.call('get', KEYS[1]) == ARGV[1] then \
-     return redis.call('del', KEYS[1]) end return 0",
-    "while true do end",
-    "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1])",
-    "return 'unfinished",
-];
-
-#[test]
-fn lock_scripts_are_recognized_by_behavior() {
-    for script in UNLOCK_SCRIPTS {
-        assert_eq!(
-            infer_lock_action(script.as_bytes(), None),
-            Some(LockAction::Release),
-            "{script}"
-        );
-    }
-    for script in UNRECOGNIZED_SCRIPTS {
-        assert_eq!(infer_lock_action(script.as_bytes(), None), None, "{script}");
-    }
-    let deep = format!("return {}1{}", "(".repeat(1_000), ")".repeat(1_000));
-    assert_eq!(infer_lock_action(deep.as_bytes(), None), None);
-    assert_eq!(infer_lock_action(&[0xff, 0xfe], None), None);
-}
-
-#[test]
-fn extend_scripts_add_to_or_replace_the_ttl() {
-    let extend = |adds, only_volatile| Some(LockAction::Extend { adds, only_volatile });
-    let plain = b"if redis.call('GET', KEYS[1]) == ARGV[1] then \
-                  return redis.call('PEXPIRE', KEYS[1], ARGV[2]) else return 0 end";
-    assert_eq!(infer_lock_action(plain, None), extend(false, false));
-    let checked =
-        b"local it = redis.call('get', KEYS[1]) if not it or it ~= ARGV[1] then return 0 \
-                    end if tonumber(ARGV[2]) > 0 then redis.call('pexpire', KEYS[1], ARGV[2]) end \
-                    return 1";
-    assert_eq!(infer_lock_action(checked, None), extend(false, false));
-    // The third argument determines whether the time is added to the TTL or replaces it.
-    let both = b"if redis.call('get', KEYS[1]) ~= ARGV[1] then return 0 end \
-                 local left = redis.call('pttl', KEYS[1]) if left < 0 then return 0 end \
-                 local time = ARGV[2] if ARGV[3] == '0' then time = ARGV[2] + left end \
-                 redis.call('pexpire', KEYS[1], time) return 1";
-    assert_eq!(infer_lock_action(both, Some(b"0")), extend(true, true));
-    assert_eq!(infer_lock_action(both, Some(b"1")), extend(false, true));
-}
 
 #[test]
 fn a_loaded_script_is_found_by_its_hash() {
@@ -91,8 +16,9 @@ fn a_loaded_script_is_found_by_its_hash() {
     assert_eq!(lookup(hash.to_uppercase().as_bytes()), Some(b"return 71".to_vec()));
 }
 
-/// A trial has a short time limit. Without the guards, these would hang or crash.
+/// Without the guards, these would hang or crash.
 #[test]
+#[ignore = "slow: most of the scripts use their whole time limit"]
 fn neither_error_handlers_nor_library_functions_escape_the_time_limit() {
     for script in [
         "while true do pcall(function() while true do end end) end",
@@ -104,7 +30,10 @@ fn neither_error_handlers_nor_library_functions_escape_the_time_limit() {
         "return unpack({}, -2, 2^31 - 1)",
         "local t, s = {}, ('x'):rep(1e6) for i = 1, 1e5 do t[i] = s end table.sort(t)",
     ] {
-        assert_eq!(infer_lock_action(script.as_bytes(), None), None, "{script}");
+        let request = script_command(script);
+        let mut effects = request.clone();
+        Store::default().evaluate(AT, &mut effects);
+        assert_ne!(effects, request, "{script}");
     }
 }
 

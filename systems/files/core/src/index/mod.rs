@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use squall_node::{Form, Refusal, View, Wire, WireError, code, mix};
 use squall_replica::{ApplyContext, Service, SnapshotSource, State, StateOperation, Table};
 
-pub use self::settings::{SETTINGS_LEVEL, Setting};
+pub use self::settings::Setting;
 pub use self::types::{
     Command, Condition, Content, Entry, Listing, MultipartUpload, Object, Query, Rejection,
     Request, Response, Writer,

@@ -7,8 +7,6 @@ use std::sync::Arc;
 
 use super::{Command, Condition, Content, Index, Object, Query, ROW_BYTES, Rejection, Response};
 
-/// The feature level that every member needs before a setting is changed.
-pub const SETTINGS_LEVEL: u32 = 3;
 /// The header of an [`Object`] that carries the document.
 const DOCUMENT_HEADER: &str = "document";
 

@@ -49,7 +49,7 @@ impl Drop for GarbagePin<'_> {
 }
 
 impl StoreState {
-    /// Records the response to a ping. That of an older member is empty.
+    /// Records the response to a ping. One that cannot be decoded counts as no report.
     pub(super) fn record_report(&mut self, member: u8, mut bytes: &[u8]) {
         let Ok(mut report) = decode::<MemberReport>(&mut bytes) else {
             self.reports.remove(&member);
