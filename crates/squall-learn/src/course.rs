@@ -6,7 +6,6 @@
 mod files;
 mod hidden_bugs;
 mod names;
-mod positions;
 mod session;
 pub(crate) mod stages;
 mod tour;
@@ -18,7 +17,6 @@ use serde::Deserialize;
 
 pub(crate) use self::files::is_overridden;
 pub(crate) use self::hidden_bugs::HiddenBug;
-pub(crate) use self::positions::resolve_position;
 pub(crate) use self::session::{ClusterRun, Probe, ProbeProtocol, SAVED_DATA_DIR, Session};
 
 /// The contents of a lesson's directory.

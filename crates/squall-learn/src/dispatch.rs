@@ -38,8 +38,7 @@ fn show(args: &LearnArgs) -> Result<u8, Failure> {
         args.path.as_ref().is_some_and(|it| it.eq_ignore_ascii_case(overview::WHOLE_COURSE));
     let name = match args.lesson.as_deref() {
         Some(NEXT) => overview::find_next_lesson(shows_all)?.map(|lesson| lesson.name),
-        Some(name) => Some(overview::find_by_position(name)?.map_or(name, |lesson| lesson.name)),
-        None => None,
+        other => other,
     };
     if let Some(name) = name.filter(|_| args.answers) {
         let lesson = Lesson::find(name)?;

@@ -1,6 +1,6 @@
 //! `squall learn`: lists the paths, the lessons, the learner's progress and the next step.
 
-use crate::course::{Lesson, resolve_position};
+use crate::course::Lesson;
 use crate::learning_paths::{
     LearningPath, MEETING_FORMAT, PATHS, Section, all_sections, hours, section_lessons,
 };
@@ -54,15 +54,6 @@ pub(crate) fn find_next_lesson(shows_all: bool) -> Result<Option<&'static Lesson
     let mut progress = Progress::read(&find_course_dir(&working_dir()?))?;
     progress.learning_path.take_if(|_| shows_all);
     Ok(next_lesson(&section_lessons(&sections(&progress)), &progress))
-}
-
-/// Returns the lesson that a position such as `4.2` stands for on the learner's path.
-pub(crate) fn find_by_position(text: &str) -> Result<Option<&'static Lesson>, Failure> {
-    if !text.contains('.') {
-        return Ok(None);
-    }
-    let progress = Progress::read(&find_course_dir(&working_dir()?))?;
-    resolve_position(text, progress.learning_path.as_deref()).map(Lesson::find).transpose()
 }
 
 /// Prints the lessons of the chosen path, or else the paths and all lessons.

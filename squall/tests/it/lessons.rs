@@ -48,13 +48,14 @@ fn a_path_is_remembered_until_another_is_chosen() {
 }
 
 #[test]
-fn a_position_opens_its_old_lesson_although_the_path_has_changed() {
+fn a_position_is_refused_with_a_hint() {
     let shell = Shell::new();
-    assert!(shell.run("learn 4.2").stdout.starts_with("A key-value server"));
-    shell.run("learn --path tour").assert_code(0);
-    assert!(shell.run("learn 1.2").stdout.starts_with("The CAP theorem"));
+    for line in ["learn 4.2", "learn start 4.2"] {
+        let ended = shell.run(line);
+        let words = Vec::from_iter(ended.assert_code(64).stderr.split_whitespace()).join(" ");
+        assert!(words.contains("such as 4.2 no longer select a lesson; use its name"), "{words}");
+    }
     assert!(shell.run("learn 36").stdout.starts_with("A key-value server"));
-    shell.run("learn 0.0").assert_code(64);
 }
 
 #[test]

@@ -65,7 +65,20 @@ fn hyphenate(text: &str) -> String {
     Vec::from_iter(words).join("-").to_lowercase()
 }
 
+/// Returns whether a query has the form `2.2`, which older syllabuses and scripts may still use.
+fn is_position(query: &str) -> bool {
+    let is_number = |text: &str| text.parse::<u32>().is_ok();
+    query.split_once('.').is_some_and(|(section, entry)| is_number(section) && is_number(entry))
+}
+
 fn unknown_lesson_error(kind: &str, query: &str) -> Failure {
+    if is_position(query) {
+        return Failure::usage(format!(
+            "positions such as {query} no longer select a lesson; use its name, as in squall learn \
+             partitions; squall learn --path all lists the names"
+        ));
+    }
+
     let all = || lessons().chain(sessions());
     let labels = Vec::from_iter(all().map(Lesson::label));
     let labels = Vec::from_iter(labels.iter().map(String::as_str));
