@@ -68,15 +68,12 @@ step_python_versions() {
 # The shims and the recorder replace internals of Node.js, and source lines come from V8's frames.
 step_node_versions() {
   has_micromamba || return 0
-  local file filters=(shims::node:: stars::nodejs) options=()
+  local file filters=(shims::node:: stars::nodejs)
   use_runtime node "$1"
   node --version
 
-  # Only recent versions run TypeScript directly. All tests would run if their root matched.
-  [[ $(node -p 'Boolean(process.features.typescript)') == true ]] ||
-    options=('--test-name-pattern=^(?!TypeScript|<root>)')
   for file in tests/debugger/node/*.test.mjs; do
-    node "${options[@]}" "$file"
+    node "$file"
   done
 
   ! has_feature node "$1" source-lines || filters+=(servers::{lines,attribution}::node)

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use squall_commands::test::{outdated_nodejs_version, parse_seed_flag, random_seed};
+use squall_commands::test::{parse_seed_flag, random_seed};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
 
@@ -127,7 +127,7 @@ fn select_bug(
 }
 
 fn format_steps(bug: &HiddenBug, language: &str, dir: &str) -> Result<String, Failure> {
-    let main = new::main_file(language)?;
+    let mut main = new::main_file(language)?;
     let task = format!(
         "Created {dir}. Its {main} looks correct, and passes the lesson's first test, but it has \
          one bug. Make it fail, follow the failure back to its cause, and fix that."
@@ -136,12 +136,6 @@ fn format_steps(bug: &HiddenBug, language: &str, dir: &str) -> Result<String, Fa
     write_paragraph(0, &task, &mut text);
     text.push_str(&format!("\n  cd {dir}\n"));
 
-    let needs_compiler = language == "typescript" && outdated_nodejs_version().is_some();
-    if needs_compiler {
-        text.push_str("  npm install && npm run build    compile it, also after each change\n");
-    }
-
-    let mut main = if needs_compiler { "node.js" } else { main };
     if language == "rust" {
         text.push_str("  cargo build            compile it, also after each change\n");
         main = "target/debug/node";

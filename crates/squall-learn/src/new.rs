@@ -29,6 +29,7 @@ use crate::cli::NewArgs;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
 use squall_terminal::suggestions::unknown_name_message;
+use squall_workbench::shim;
 
 /// A workload's starter.
 struct Starter {
@@ -65,8 +66,6 @@ struct Language {
     /// The build command, or an empty string if none is needed.
     build_command: &'static str,
     program: &'static str,
-    /// A hint about another way to run the program, if any.
-    alternative_hint: &'static str,
 }
 
 const PYTHON: &str = include_str!("../../../nodes/python/squall.py");
@@ -91,7 +90,6 @@ const LANGUAGES: &[Language] = &[
         docs_location: "`squall.py`",
         build_command: "",
         program: "./node.py",
-        alternative_hint: "",
     },
     Language {
         name: "javascript",
@@ -105,7 +103,6 @@ const LANGUAGES: &[Language] = &[
         docs_location: "`squall.js`",
         build_command: "",
         program: "./node.js",
-        alternative_hint: "",
     },
     Language {
         name: "typescript",
@@ -126,8 +123,6 @@ const LANGUAGES: &[Language] = &[
         docs_location: "`squall.js`",
         build_command: "",
         program: "./node.ts",
-        alternative_hint: "That needs Node.js 22.18 or newer. With an older version, first run npm \
-            install && npm run build, and then pass --bin ./node.js.",
     },
     Language {
         name: "go",
@@ -146,7 +141,6 @@ const LANGUAGES: &[Language] = &[
         docs_location: "`squall/squall.go`",
         build_command: "",
         program: ".",
-        alternative_hint: "",
     },
     Language {
         name: "rust",
@@ -166,7 +160,6 @@ const LANGUAGES: &[Language] = &[
         docs_location: "`src/squall.rs` (`cargo doc --open`)",
         build_command: "cargo build --release",
         program: "target/release/node",
-        alternative_hint: "",
     },
 ];
 
@@ -179,6 +172,7 @@ const JAVASCRIPT_RPC_EXAMPLE: &str = "```js\n\
 const PACKAGE_JSON: &str = r#"{
   "private": true,
   "type": "module",
+  "engines": { "node": ">=26" },
   "scripts": { "build": "tsc && chmod +x node.js" },
   "devDependencies": { "@types/node": "^26", "typescript": "^7" }
 }
@@ -186,7 +180,7 @@ const PACKAGE_JSON: &str = r#"{
 
 const TSCONFIG: &str = r#"{
   "compilerOptions": {
-    "target": "es2022",
+    "target": "es2024",
     "module": "nodenext",
     "strict": true,
     "noImplicitAny": false,
@@ -253,6 +247,9 @@ pub fn run(args: &NewArgs) -> Result<u8, Failure> {
                 .chain([clusters::ADAPTER_ARG]),
         )
     })?;
+    if language.extension == "js" {
+        shim::check_nodejs(Path::new("node"))?;
+    }
     let starter = &starter;
     let dir = args.dir.clone().unwrap_or_else(|| default_dir(starter.workload));
     let mut files = vec![(language.main_file, starter_source(language, starter)?)];
@@ -290,10 +287,6 @@ fn format_next_steps(language: &Language, starter: &Starter, dir: &Path, names: 
     }
     for line in format_commands(language, starter, 3).lines() {
         text.push_str(&format!("  {line}\n"));
-    }
-    if !language.alternative_hint.is_empty() {
-        text.push('\n');
-        write_paragraph(0, language.alternative_hint, &mut text);
     }
     text
 }
@@ -334,7 +327,7 @@ const INCOMPLETE_NOTICE: &str = "This starter works only as a single node, witho
 
 fn render_readme(language: &Language, starter: &Starter) -> String {
     let Starter { workload, description, to_do, .. } = starter;
-    let Language { main_file, call_example, docs_location, alternative_hint, .. } = language;
+    let Language { main_file, call_example, docs_location, .. } = language;
     let (alone, three) =
         (format_commands(language, starter, 1), format_commands(language, starter, 3));
     let mut text = format!(
@@ -353,9 +346,6 @@ fn render_readme(language: &Language, starter: &Starter) -> String {
             "\nA handler can send a request to all other nodes as shown below. Each of them needs \
              a handler that replies to that message type.\n\n{call_example}\n"
         ));
-    }
-    if !alternative_hint.is_empty() {
-        text.push_str(&format!("\n{alternative_hint}\n"));
     }
     text.push_str(
         "\nOnce that test passes, inject network and node faults by adding `--nemesis \

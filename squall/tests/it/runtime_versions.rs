@@ -39,6 +39,13 @@ fn the_manual_has_the_versions_of_the_table() {
 }
 
 #[test]
+fn the_loader_of_node_refuses_the_versions_before_the_table() {
+    let oldest = Runtime::NODE.versions(Feature::SHIM).unwrap().oldest();
+    let constant = format!("OLDEST_VERSION = {oldest};");
+    assert!(read("runtimes/node/preload.cjs").contains(&constant), "{constant}");
+}
+
+#[test]
 fn the_loaders_of_python_refuse_the_versions_before_the_table() {
     let oldest = |feature| Runtime::PYTHON.versions(feature).unwrap().numbers()[0];
 

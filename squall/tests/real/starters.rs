@@ -120,30 +120,21 @@ fn every_typescript_starter_compiles_and_runs() {
     assert!(run_shell_command("npm run build", &shell.path("kafka")));
     let ended = run(&shell, &format!("test -w kafka --bin kafka/node.js {LOAD}"));
     ended.assert_code(0).assert_last_line(HELD);
-    let flags = "--noEmit --strict --noImplicitAny false --target es2022 --module nodenext";
+    let flags = "--noEmit --strict --noImplicitAny false --target es2024 --module nodenext";
     let types = "--types node --typeRoots kafka/node_modules/@types";
     let all = format!("kafka/node_modules/.bin/tsc {flags} {types} */node.ts");
     assert!(run_shell_command(&all, &shell.path("")));
 }
 
-/// Node 22.18 and later run TypeScript directly. For older versions, the error gives the command
-/// that compiles it.
 #[test]
 #[ignore = "needs Node.js"]
-fn typescript_runs_directly_or_suggests_compiling() {
+fn typescript_runs_directly() {
     let shell = Shell::new();
     shell.run("new typescript echo").assert_code(0);
     for program in ["--bin echo/node.ts", "--bin node -- echo/node.ts"] {
         let (program, args) = program.split_once(" -- ").unwrap_or((program, ""));
         let ended = run(&shell, &format!("test -w echo {program} {LOAD} -- {args}"));
-        if ended.code == Some(0) {
-            ended.assert_last_line(HELD);
-            continue;
-        }
-        ended.assert_code(69);
-        let says = "cannot run TypeScript (22.18 or newer can); compile echo/node.ts, then use \
-                    --bin echo/node.js; try: cd echo && npm install && npm run build\n";
-        assert!(ended.stderr.ends_with(says), "{ended:#?}");
+        ended.assert_code(0).assert_last_line(HELD);
     }
 }
 

@@ -1,15 +1,16 @@
 //! Detects the language toolchains that are available for building and running nodes and services.
 
 use std::io::Read;
+use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::mpsc::channel;
 use std::thread;
 use std::time::Duration;
 
+use squall_workbench::shim;
 use squall_world::LockedSpawn;
 
 use super::{CheckResult, CheckStatus};
-use crate::test::outdated_nodejs_version;
 
 /// A language, with the commands that print its version and where to get it.
 struct Language {
@@ -84,9 +85,14 @@ fn check_typescript() -> CheckResult {
             "to install them: https://nodejs.org",
         );
     }
-    match outdated_nodejs_version() {
-        Some(old) => CheckResult::ok(name, format!("squall learn compiles it for Node {old}")),
-        None => CheckResult::ok(name, "Node runs it directly"),
+    match shim::check_nodejs(Path::new("node")) {
+        Ok(()) => CheckResult::ok(name, "Node runs it directly"),
+        Err(outdated) => CheckResult::problem(
+            CheckStatus::Unavailable,
+            name,
+            "Node.js is too old, also for JavaScript",
+            &outdated.to_string(),
+        ),
     }
 }
 

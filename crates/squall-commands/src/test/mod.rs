@@ -40,7 +40,6 @@ pub(crate) use self::junit::{DriverTest, JunitReport, TestCase};
 use self::message_log::MessageLogger;
 pub(crate) use self::message_log::{LogOptions, RunDetail};
 pub(crate) use self::program::find_program;
-pub use self::program::outdated_nodejs_version;
 pub use self::program::resolve_command;
 pub(crate) use self::report::ReportData;
 pub use self::screening::ScreenedTests;

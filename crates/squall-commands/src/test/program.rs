@@ -5,7 +5,6 @@ use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader, Read};
 use std::path::{Path, PathBuf};
-use std::sync::OnceLock;
 
 use squall_workbench::shim::{self, LaunchMode};
 use squall_world::ProcessSpec;
@@ -145,62 +144,16 @@ pub(super) fn find_script(
 }
 
 const NODEJS: &str = "node";
-/// The first Node releases that can run TypeScript: 22.18, and 23.6 in the next major version.
-const TYPESCRIPT_SINCE: [(u64, u64); 2] = [(22, 18), (23, 6)];
 
-/// Returns the installed Node version if it cannot run TypeScript. A missing Node is reported
-/// elsewhere, as a missing interpreter.
-pub fn outdated_nodejs_version() -> Option<String> {
-    node_version_if_outdated(NODEJS)
-}
-
-fn node_version_if_outdated(node: &str) -> Option<String> {
-    // Each test of a check asks again. An outdated version may be replaced during a `watch`.
-    static UP_TO_DATE: OnceLock<String> = OnceLock::new();
-    if UP_TO_DATE.get().is_some_and(|known| known == node) {
-        return None;
-    }
-
-    let version = platform::query_version(&[node, "--version"])?;
-    let version = version.trim_start_matches('v');
-    let mut numbers = version.split('.').map_while(|number| number.parse().ok());
-    let number = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
-    let [first, next] = TYPESCRIPT_SINCE;
-    let runs_it = number >= next || (number >= first && number.0 == first.0);
-    if runs_it {
-        UP_TO_DATE.get_or_init(|| node.to_owned());
-    }
-    (!runs_it).then(|| version.to_owned())
-}
-
-/// Fails if `path` is a TypeScript script that `node` cannot run without compilation.
+/// Fails if `path` is a TypeScript script and `node` is too old to run it even in real time.
 fn check_typescript(path: &Path, node: &str) -> Result<(), Failure> {
     let is_typescript = path.extension().is_some_and(|end| end == "ts" || end == "mts");
     if !is_typescript || !path.is_file() || has_non_node_shebang(path) {
         return Ok(());
     }
-    let Some(version) = node_version_if_outdated(node) else { return Ok(()) };
-    let script = path.display().to_string();
-    let dir = path.parent().filter(|dir| !dir.as_os_str().is_empty());
-    let dir = dir.unwrap_or(Path::new("."));
-    let compiled = path.with_extension("js").display().to_string();
-    let build = match fs::read_to_string(dir.join("package.json")) {
-        Ok(package) if package.contains("\"build\"") => {
-            let build = "npm install && npm run build";
-            let is_here = dir == Path::new(".");
-            let dir = dir.display().to_string();
-            if is_here { build.to_owned() } else { format!("cd {} && {build}", shell_quote(&dir)) }
-        }
-        _ => format!(
-            "npx --package typescript tsc --target es2022 --module commonjs {} && chmod +x {}",
-            shell_quote(&script),
-            shell_quote(&compiled)
-        ),
-    };
-    Err(Failure::environment(format!(
-        "SQ09 --bin: Node {version} cannot run TypeScript (22.18 or newer can); compile {script}, \
-         then use --bin {compiled}; try: {build}"
-    )))
+    let Err(outdated) = shim::check_nodejs(Path::new(node)) else { return Ok(()) };
+    let answer = platform::query_version(&[node, "-p", "Boolean(process.features.typescript)"]);
+    if answer.as_deref() == Some("true") { Ok(()) } else { Err(outdated.into()) }
 }
 
 /// Returns whether a script's shebang names an interpreter other than Node, such as Deno or tsx.

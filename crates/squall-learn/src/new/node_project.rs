@@ -1,14 +1,12 @@
 //! Node project directories: detects their language, lists their supporting files and builds their
 //! programs.
 
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
 use super::interpreter::runnable_script;
 use super::{FileSet, LANGUAGES, Language, unknown_name_error};
-use crate::tools::{self, GO, NPM, compile};
-use squall_commands::test::outdated_nodejs_version;
+use crate::tools::{self, GO};
 use squall_terminal::exit::Failure;
 use squall_terminal::files;
 use squall_workbench::shim;
@@ -86,21 +84,19 @@ pub(crate) fn build(main: &Path) -> Result<PathBuf, Failure> {
             Ok(if shim::is_plain_go_source(dir) { dir.into() } else { dir.join("node") })
         }
         Some("rs") => super::rust_build::build(dir.parent().unwrap_or(dir)),
-        // Use the compiled output if Node cannot run TypeScript.
         Some("ts") => {
+            shim::check_nodejs_of(main, &[])?;
+
+            // The learner may have compiled it. An interrupted compiler can leave an empty file.
             let compiled = main.with_extension("js");
-            // An interrupted compiler can leave an empty file.
-            if modified_time(&compiled) < modified_time(main) || !files::has_contents(&compiled) {
-                let package = fs::read_to_string(dir.join("package.json")).unwrap_or_default();
-                if !package.contains("\"typescript\"") || outdated_nodejs_version().is_none() {
-                    return runnable_script(main);
-                }
-                tools::install_packages(dir)?;
-                compile(&NPM, dir, &["npm", "run", "--silent", "build"])?;
-            }
-            runnable_script(&compiled)
+            let is_current =
+                modified_time(&compiled) >= modified_time(main) && files::has_contents(&compiled);
+            runnable_script(if is_current { &compiled } else { main })
         }
-        _ => runnable_script(main),
+        _ => {
+            shim::check_nodejs_of(main, &[])?;
+            runnable_script(main)
+        }
     }
 }
 

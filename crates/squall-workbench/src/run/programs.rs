@@ -218,6 +218,10 @@ pub(super) fn process_spec_with_env(
         seed: plan.seed,
         env: env.iter().cloned().chain(own).chain(hunt).chain(hash_seed).collect(),
     };
+    // In virtual time, even a script without a shim is started by a launcher.
+    if plan.clock == ClockKind::Virtual && LaunchMode::from_plan(plan) == LaunchMode::Plain {
+        shim::check_nodejs_of(&spec.program, &spec.args)?;
+    }
     let has_hooks =
         shim::file_hooks::are_needed(plan) || shim::virtual_syncs::needs_hooks(&spec.program, plan);
     let mut spec =

@@ -64,42 +64,21 @@ pub(super) struct Offsets {
     pub(super) code_bytecode: u64,
     pub(super) code_table: u64,
     pub(super) reaction_next: u64,
-    /// Whether an entry of a table of positions has its flags in its lowest bits, not in its sign.
-    pub(super) has_position_flags: bool,
 }
 
-const NODE_20: Offsets = Offsets {
-    function_shared: 24,
-    function_context: 32,
-    shared_script: 32,
-    bytecode_positions: 32,
-    bytecode_data: 54,
-    code_bytecode: 16,
-    code_table: 24,
-    reaction_next: 8,
-    has_position_flags: false,
-};
-const NODE_22: Offsets = Offsets {
+const NODE_26: Offsets = Offsets {
     function_shared: 32,
     function_context: 40,
-    shared_script: 32,
+    shared_script: 40,
     bytecode_positions: 24,
     bytecode_data: 64,
     code_bytecode: 8,
     code_table: 16,
     reaction_next: 16,
-    has_position_flags: false,
 };
-const NODE_24: Offsets = Offsets { shared_script: 40, ..NODE_22 };
-const NODE_26: Offsets = Offsets { has_position_flags: true, ..NODE_24 };
 
 /// Each major version of Node.js, with the version of V8 that all its releases have.
-const RELEASES: [(u32, (u32, u32), Offsets); 4] = [
-    (20, (11, 3), NODE_20),
-    (22, (12, 4), NODE_22),
-    (24, (13, 6), NODE_24),
-    (26, (14, 6), NODE_26),
-];
+const RELEASES: [(u32, (u32, u32), Offsets); 1] = [(26, (14, 6), NODE_26)];
 
 pub(super) struct Layout {
     pub(super) offsets: Offsets,

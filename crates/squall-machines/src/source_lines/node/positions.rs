@@ -73,24 +73,14 @@ impl Heap<'_> {
         let mut start = 0_u64;
         let mut position = 0_i64;
 
-        while let Some(distance) = self.take_distance(&mut rest) {
-            start = start.checked_add(distance)?;
+        while let Some(entry) = take_unsigned(&mut rest) {
+            // Above its flags, an entry has its distance from the previous one in the bytecode.
+            start = start.checked_add(entry >> ENTRY_FLAG_BITS)?;
             if start > offset {
                 break;
             }
             position = position.checked_add(take_signed(&mut rest)?)?;
         }
         usize::try_from((position >> 1 & POSITION_MASK) - 1).ok()
-    }
-
-    /// Takes the number of bytes of bytecode between an entry of that table and the previous one.
-    fn take_distance(&self, table: &mut &[u8]) -> Option<u64> {
-        if self.layout.offsets.has_position_flags {
-            return Some(take_unsigned(table)? >> ENTRY_FLAG_BITS);
-        }
-
-        // The distance to an expression is inverted, and that to a statement is not.
-        let distance = take_signed(table)?;
-        Some(distance.max(!distance).cast_unsigned())
     }
 }

@@ -17,6 +17,7 @@ pub(crate) mod file_hooks;
 mod go;
 pub(crate) mod layer;
 mod loader;
+mod nodejs;
 pub(crate) mod recorder;
 mod scripts;
 #[doc(hidden)]
@@ -34,6 +35,7 @@ use squall_world::{ClockKind, NetworkPlan, Plan, ProcessSpec, SHIM_VARIABLE};
 pub use self::cache::cache_dir;
 pub use self::go::go_test_variables;
 pub(crate) use self::go::is_go_binary;
+pub use self::nodejs::{check_nodejs, check_nodejs_of};
 
 /// The latency that replaces zero. No real exchange is free, and an endless one would otherwise
 /// keep time from advancing.
@@ -61,6 +63,8 @@ pub enum ProgramError {
     NeedsRealTime(String),
     /// The `go` command is not installed.
     NoGo,
+    /// The installed runtime is too old for squall's code. Holds the whole message.
+    Outdated(String),
     /// The compiler's error messages.
     Build(String),
     /// The cache cannot be written.
@@ -131,6 +135,7 @@ fn add_language_support(
     } else if (mode == LaunchMode::Shim || has_hooks || recorder::is_requested(&spec))
         && scripts::is_script(&spec.program)
     {
+        check_nodejs_of(&spec.program, &spec.args)?;
         loader::prepare_script(&mut spec, mode == LaunchMode::Shim, has_hooks)?;
     } else {
         if let Some(rebuilt) = go::rebuild_binary(&spec)? {
@@ -236,7 +241,7 @@ impl fmt::Display for ProgramError {
                 write!(f, "cannot write squall's cache: {why}; try: set XDG_CACHE_HOME")
             }
             Self::Interrupted => f.write_str("the build was interrupted"),
-            Self::Recorder(why) => f.write_str(why),
+            Self::Outdated(why) | Self::Recorder(why) => f.write_str(why),
         }
     }
 }

@@ -58,7 +58,7 @@ pub(super) fn enable_site_module(spec: &mut ProcessSpec) -> bool {
 }
 
 /// Returns `python` for `/usr/bin/python3.12`.
-fn unversioned_name(path: &str) -> &str {
+pub(super) fn unversioned_name(path: &str) -> &str {
     let name = path.rsplit('/').next().unwrap_or(path);
     name.trim_end_matches(|it: char| it.is_ascii_digit() || it == '.')
 }
