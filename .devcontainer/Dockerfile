@@ -11,7 +11,7 @@
 
 ARG RUST_VERSION=1
 ARG BUILD_IMAGE=rust:${RUST_VERSION}-slim-trixie
-# Debian 13's own Node.js is too old to run TypeScript.
+# Debian 13's own Node.js is too old for squall.
 ARG BASE_IMAGE=node:26-trixie-slim
 
 FROM ${BUILD_IMAGE} AS build

@@ -2,7 +2,7 @@
 
 Usage: checks.py SQUALL RUNS. Each hunt makes that many runs. Prints the figures in JSON.
 
-Needs Linux, perf, Go, and Node.js 22.18 or newer.
+Needs Linux, perf, Go, and Node.js 26 or newer.
 """
 
 import json

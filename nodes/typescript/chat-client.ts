@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-// A client of squall's chat, for the terminal: ./chat.js ada (Node.js 22 or newer)
+// A client of squall's chat, for the terminal: ./chat.js ada
 //
 // What you type is said in the room. `/join ROOM` goes to another one, `/to NAME` speaks to one
 // person alone, until you say `/to` or `/join`, and `/quit` ends. If the server dies, the client
@@ -16,10 +16,6 @@ interface Message {
   content: string;
 }
 
-if (!globalThis.WebSocket) {
-  console.error("This needs Node.js 22 or newer, or node --experimental-websocket.");
-  process.exit(1);
-}
 const { CHAT_URL, USER } = process.env;
 const servers = (
   CHAT_URL ?? "ws://127.0.0.1:8081/ws,ws://127.0.0.1:8082/ws,ws://127.0.0.1:8083/ws"

@@ -1,14 +1,11 @@
 #!/usr/bin/env node
 // An ordinary node for Node.js. README.md lists the values of its argument.
 import { execFileSync } from "node:child_process";
-import { randomBytes, randomInt, randomUUID, webcrypto } from "node:crypto";
+import { randomBytes, randomInt, randomUUID } from "node:crypto";
 import { stat } from "node:fs/promises";
 import { createServer } from "node:net";
 import { createInterface } from "node:readline";
 import { setImmediate as yieldOnce, setTimeout as sleep } from "node:timers/promises";
-
-// Node.js 18 lacks the global.
-const crypto = globalThis.crypto ?? webcrypto;
 
 const mode = process.argv[2];
 const [seen, waiting] = [new Set(), new Map()];

@@ -1,5 +1,5 @@
-// Since Node.js 26, `fs.writeFile` opens, writes and closes a file in one native job, which the
-// other hooks would not see. This file restores the separate calls of earlier versions.
+// In later releases of Node.js 26, `fs.writeFile` opens, writes and closes a file in one native
+// job, which the other hooks would not see. This file restores the separate calls of 26.1.
 "use strict";
 
 const fs = require("node:fs");

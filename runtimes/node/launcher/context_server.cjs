@@ -176,8 +176,8 @@ class Copy {
       sharedState.watch(Reflect.get(process, name), words);
     }
 
-    // In older versions, each access to a global passes through an interceptor.
-    const globals = vm.createContext(vm.constants?.DONT_CONTEXTIFY ?? {});
+    // Otherwise, each access to a global would pass through an interceptor.
+    const globals = vm.createContext(vm.constants.DONT_CONTEXTIFY);
     const realm = vm.runInContext("globalThis", globals);
     const streams = { stdout: this.process.stdout, stderr: process.stderr, ignoreErrors: false };
     const replaced = {

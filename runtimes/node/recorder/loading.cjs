@@ -14,7 +14,7 @@ const { stop } = require("./runtime/index.cjs");
 /** @import { Input, Rewritten } from "./rewriter/index.cjs" */
 /** @import { Dynamic, Parse, Settings } from "./types.d.ts" */
 
-/** Its loading functions differ between versions, and some are undocumented. @type {Dynamic} */
+/** Some of its loading functions are undocumented. @type {Dynamic} */
 const Module = require("node:module");
 
 const BUNDLED_ACORN = "internal/deps/acorn/acorn/dist/acorn";
@@ -41,8 +41,7 @@ class Loader {
     if (this.#main) delete process.env.SQUALL_RECORD;
 
     this.#interceptRequire();
-    if (Module.registerHooks) this.#interceptImport();
-    else this.#interceptReadFile();
+    this.#interceptImport();
   }
 
   #interceptRequire() {
@@ -74,25 +73,6 @@ class Loader {
     Module.registerHooks({ load });
   }
 
-  /** Before Node.js 22.15, hooks need a thread, which would disturb the event loop. */
-  #interceptReadFile() {
-    /** @type {Dynamic} */
-    const promises = fs.promises;
-    const { readFile } = promises;
-    promises.readFile = (/** @type {unknown} */ url, /** @type {unknown} */ options) => {
-      const reading = readFile(url, options);
-      const isSource = url instanceof URL && /\.m?js$|\/[^./]*$/.test(url.pathname);
-      if (!isSource || !new Error().stack?.includes("node:internal/modules/esm/load:")) {
-        return reading;
-      }
-
-      const file = fileURLToPath(url);
-      return reading.then(
-        (/** @type {Buffer} */ bytes) => this.#transform(file, decode(bytes), "", file) ?? bytes,
-      );
-    };
-  }
-
   /** Returns the code to run instead of `text`, if the file is recorded.
    * @param {string} file @param {string} text @param {string} format
    * @param {string} name the file's name in stack traces */
@@ -112,7 +92,7 @@ class Loader {
       const original = hasTypes ? undefined : findOriginal(file, text, this.#settings);
       // Another compiler's output does not have the lines of the file.
       if (!hasTypes && !original && /\.[cm]?tsx?$/.test(file)) {
-        throw new Error("Node.js did not strip its types; run it with node 22.18 or newer");
+        throw new Error("Node.js did not strip its types; run it with node itself");
       }
 
       const code = hasTypes ? withoutWarnings(() => Module.stripTypeScriptTypes(text)) : text;
@@ -154,7 +134,7 @@ function loadParser() {
   if (fs.existsSync(SHARED_ACORN)) return require(SHARED_ACORN).parse;
 
   return () => {
-    throw new Error(`Node.js ${process.version} does not expose its parser; try version 22 or 24`);
+    throw new Error(`Node.js ${process.version} hides its parser; try a build from nodejs.org`);
   };
 }
 

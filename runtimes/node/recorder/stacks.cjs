@@ -12,7 +12,7 @@ const { files } = require("./loading.cjs");
 const HIDDEN_FRAMES_MAX = 77;
 
 function restoreStackTraces() {
-  const format = Error.prepareStackTrace ?? formatStack;
+  const format = Error.prepareStackTrace;
   const limit = Error.stackTraceLimit;
   Error.stackTraceLimit += HIDDEN_FRAMES_MAX;
 
@@ -39,16 +39,6 @@ function restoreColumn(site) {
       return Reflect.get(site, method)?.bind(site);
     },
   });
-}
-
-/** The default format, which Node.js 18 does not expose.
- * @param {NodeJS.ErrnoException} error @param {NodeJS.CallSite[]} sites */
-function formatStack(error, sites) {
-  const symbols = Object.getOwnPropertySymbols(error);
-  const heading = symbols.some(({ description }) => description === "kIsNodeError")
-    ? `${error.name} [${error.code}]: ${error.message}`
-    : Error.prototype.toString.call(error);
-  return [heading, ...sites].join("\n    at ");
 }
 
 module.exports = { restoreStackTraces };

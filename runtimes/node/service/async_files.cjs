@@ -8,7 +8,6 @@
 const fs = { ...require("node:fs") };
 
 const { binding, wrap } = require("./bindings.cjs");
-const { reportEscape } = require("./channel.cjs");
 const { hideRealPath } = require("./data_directory.cjs");
 const { beginSync } = require("./files.cjs");
 const loop = require("./loop.cjs");
@@ -110,11 +109,6 @@ class FileHandle {
     const { fd } = this;
     this.fd = -1;
     return fd;
-  }
-
-  /** Older versions of `readableWebStream` read in native code. */
-  readStart() {
-    reportEscape("reads a file as a web stream");
   }
 
   getAsyncId() {

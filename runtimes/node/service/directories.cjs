@@ -36,11 +36,9 @@ function removeTree(path) {
 
 /** @param {string | Buffer} prefix @param {string} [encoding] */
 function createTemporary(prefix, encoding) {
-  // Older versions of Node.js append the template themselves.
-  const stem = String(prefix).replace(/XXXXXX$/, "");
   const draw = () => NAME_CHARACTERS[randomInt(NAME_CHARACTERS.length)];
   for (;;) {
-    const path = stem + Array.from({ length: RANDOM_NAME_LENGTH }, draw).join("");
+    const path = String(prefix) + Array.from({ length: RANDOM_NAME_LENGTH }, draw).join("");
     if (existsSync(path)) continue;
     mkdirSync(path, 0o700);
     return encoding === "buffer" ? Buffer.from(path) : path;

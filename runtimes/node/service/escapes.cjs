@@ -56,7 +56,7 @@ function refuseNativeFiles() {
   refuse(process, ["dlopen"], "loads a native addon");
 
   // SQLite makes its own system calls.
-  const sqlite = withoutWarnings(() => process.getBuiltinModule?.("node:sqlite"));
+  const sqlite = withoutWarnings(() => process.getBuiltinModule("node:sqlite"));
   if (sqlite) refuse(sqlite, ["DatabaseSync", "Database"], "uses SQLite");
 }
 

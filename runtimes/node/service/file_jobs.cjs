@@ -1,5 +1,5 @@
-// Since Node.js 26, `readFile` and `writeFile` open, use and close a file in one native job, which
-// runs in the thread pool. This file restores the separate operations of earlier versions.
+// In later releases of Node.js 26, `readFile` and `writeFile` open, use and close a file in one
+// native job, which runs in the thread pool. This file restores the separate operations of 26.1.
 "use strict";
 
 const fs = require("node:fs");

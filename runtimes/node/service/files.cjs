@@ -26,7 +26,7 @@ const openFiles = new Map();
 /** @param {string | Uint8Array} path */
 const absolute = (path) => resolve(typeof path === "string" ? path : Buffer.from(path).toString());
 
-/** Before Node.js 22, some functions store their error in a last argument instead of throwing it.
+/** A write stores its error in its last argument instead of throwing it.
  * @param {any[]} args */
 const hasFailed = (args) => args.at(-1)?.errno !== undefined;
 
@@ -44,8 +44,6 @@ function reportPathChanges(name, pathIndex, syscall = name) {
     const path = absolute(args[pathIndex]);
     beginChange(syscall, path);
     const result = operation.apply(native, args);
-    if (hasFailed(args)) return result;
-
     times.touchPath(path);
     channel.call("changed", path);
     return result;
@@ -57,7 +55,7 @@ function reportRenames() {
     const paths = args.slice(0, 2).map(absolute);
     for (const path of paths) beginChange("rename", path);
     rename.apply(native, args);
-    if (!hasFailed(args)) channel.call("renamed", paths.join("\0"));
+    channel.call("renamed", paths.join("\0"));
   });
 }
 
@@ -71,8 +69,6 @@ function reportOpening() {
 
     beginChange("open", path);
     const fd = open.apply(native, args);
-    if (hasFailed(args)) return fd;
-
     const status = fstatSync(fd, { bigint: true });
     if (status.isFile() && flags & (O_WRONLY | O_RDWR)) {
       openFiles.set(fd, { inode: status.ino, flags, position: 0 });
@@ -135,7 +131,7 @@ function reportTruncation() {
     const file = openFiles.get(args[0]);
     if (file) beginWrite(file, "ftruncate");
     truncate.apply(native, args);
-    if (!file || hasFailed(args)) return;
+    if (!file) return;
 
     times.touch(file.inode);
     channel.call(`written ${file.inode} 0 -1 0`);
@@ -149,7 +145,7 @@ function trackReads(name, positionIndex) {
     if (args[0] === 0 && !channel.isTransferring()) return 0;
     const count = read.apply(native, args);
     const file = openFiles.get(args[0]);
-    if (file && !hasFailed(args) && !isExplicit(args[positionIndex])) file.position += count;
+    if (file && !isExplicit(args[positionIndex])) file.position += count;
     return count;
   });
 }

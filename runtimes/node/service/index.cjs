@@ -16,7 +16,7 @@ function isScriptRunner() {
 function enableCompileCache() {
   const modules = Object(require("node:module"));
   const directory = process.env.SQUALL_COMPILE_CACHE;
-  if (!directory || !modules.flushCompileCache) return () => {};
+  if (!directory) return () => {};
   modules.enableCompileCache(directory);
   return modules.flushCompileCache;
 }

@@ -200,7 +200,7 @@ class TCP extends Handle {
     return 0;
   }
 
-  /** Since Node.js 26, there is no request, and the handle returns one if the write is pending.
+  /** Node.js 26.1 passes a request. Later releases expect one back if the write is pending.
    * @param {Request | null} request @param {Uint8Array} bytes */
   writeBuffer(request, bytes) {
     if (this.fd < 0) return errorNumber("EBADF");

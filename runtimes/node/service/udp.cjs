@@ -6,11 +6,9 @@ const { reportEscape } = require("./channel.cjs");
 const { Handle, READABLE, parseAddress } = require("./handle.cjs");
 
 const DATAGRAM_BYTES_MAX = 1 << 16;
-/** libuv's flag, which not every version of Node.js exports. */
-const UV_UDP_REUSEADDR = 4;
 
 const udpBinding = binding("udp_wrap");
-const { UV_UDP_IPV6ONLY, UV_UDP_REUSEPORT = 0 } = udpBinding.constants;
+const { UV_UDP_IPV6ONLY, UV_UDP_REUSEADDR, UV_UDP_REUSEPORT } = udpBinding.constants;
 
 class UDP extends Handle {
   /** @type {(size: number, handle: UDP, data?: Buffer, sender?: object) => void} */

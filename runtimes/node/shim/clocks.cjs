@@ -47,8 +47,7 @@ function begin(realm) {
 /** @param {any} temporal */
 function replaceTemporalNow({ Now, Instant }) {
   const instant = () => new Instant(BigInt(Math.floor(wall())) * 1000n);
-  // The draft behind --harmony-temporal has `timeZone` instead of `timeZoneId`.
-  const zoned = (zone = Now.timeZoneId?.() ?? Now.timeZone()) => instant().toZonedDateTimeISO(zone);
+  const zoned = (zone = Now.timeZoneId()) => instant().toZonedDateTimeISO(zone);
 
   Now.instant = instant;
   Now.zonedDateTimeISO = zoned;
@@ -77,9 +76,7 @@ function replaceDefaultDate(prototype) {
 function install() {
   process.hrtime = Object.assign(hrtime, { bigint: () => BigInt(nanoseconds()) });
   process.uptime = () => (monotonic() - startTime) / 1e6;
-  // In Node.js 18, the method is read-only.
-  const value = () => (monotonic() - startTime) / 1000;
-  Object.defineProperty(performance, "now", { value, writable: true, configurable: true });
+  performance.now = () => (monotonic() - startTime) / 1000;
   const get = () => (startTime + clock.wallOffset) / 1000;
   Object.defineProperty(performance, "timeOrigin", { get });
 }

@@ -445,7 +445,7 @@ fn bundled_clients_fail_over_to_another_server() {
         ("python", "python3 python/chat.py", "python3 -c 'import websockets'".to_owned()),
         (
             "typescript",
-            "node --experimental-websocket typescript/chat.js",
+            "node typescript/chat.js",
             format!("cd typescript && {install} && npm run build"),
         ),
     ] {

@@ -385,7 +385,7 @@ fn a_python_thread_runs_in_the_context_that_it_was_given() {
 #[ignore = "needs Node.js"]
 fn temporal_and_intl_read_the_virtual_clock() {
     let shell = Shell::new();
-    let program = r#"#!/usr/bin/env -S node --harmony-temporal
+    let program = r#"#!/usr/bin/env node
 const assert = require("assert");
 require("readline").createInterface({ input: process.stdin }).on("line", (line) => {
   assert(Math.abs(Temporal.Now.instant().epochMilliseconds - Date.now()) < 5);

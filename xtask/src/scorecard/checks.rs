@@ -17,7 +17,7 @@ pub(super) const TOPIC: Topic = Topic {
              failure. The row has the upper median of the ten times. A hunt makes 100 runs of a \
              correct program in `benches/bugs` (`raft`, `paxos` and `replicated-log`), and its \
              rate is per CPU-second. The time includes its tiny runs, which are not counted. This \
-             needs perf, Go and Node.js 22.18 or newer.",
+             needs perf, Go and Node.js 26 or newer.",
     rows: &[
         row("check of lesson 7 in Python", SECONDS, |effort| measure(effort, "python-7")),
         row("check of lesson 14 in Python", SECONDS, |effort| measure(effort, "python-14")),

@@ -17,7 +17,7 @@ pub(super) const TOPIC: Topic = Topic {
              script of a plain page. A check earns three stars for the sample solution, once in \
              Chromium and once with `squall learn check`. Its CPU time includes all processes, \
              but not the loading of squall and the interpreter. The native TypeScript check needs \
-             Node.js 22.18 or newer.",
+             Node.js 26 or newer.",
     rows: &[
         row("largest lesson text", Target::at_most(200.0, "kB"), |it| SITE.figure(it, "/text_kb")),
         row("squall's module", Target::at_most(6.0, "MB"), |it| SITE.figure(it, "/module_mb")),

@@ -103,7 +103,7 @@ function endTurn() {
     if (uninitialized?.entries.get("id")) uninitialized = undefined;
     sweep();
   }
-  if (state.lastId === 0) stop("no source file could be recorded; run it with node 22.18 or newer");
+  if (state.lastId === 0) stop("no source file could be recorded");
   finishTurn();
 }
 

@@ -46,8 +46,7 @@ fn check_code(project: Project<'_>, dir: &Path) -> Result<CheckFailure, Error> {
             "npm run --silent types",
             "npm run --silent build",
             "find build -name '*.test.js' | grep -q .",
-            // Node.js 20 does not expand patterns.
-            "node --test $(find build -name '*.test.js')",
+            "node --test 'build/**/*.test.js'",
         ],
     };
 
