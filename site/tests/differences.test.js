@@ -58,7 +58,7 @@ for (const [name, code] of Object.entries(javascript.same)) {
   });
 }
 
-test("a method that Node.js 22 lacks fails at its line", () => {
-  const text = runJavaScript("const map = new Map();\nmap.getOrInsert(1, 2);");
-  assert.match(text, /getOrInsert is not a function.*node\.ts:2:/s);
+test("a method that Node.js 26 lacks fails at its line", () => {
+  const text = runJavaScript("const terms = [1, 2];\nMath.sumPrecise(terms);");
+  assert.match(text, /sumPrecise is not a function.*node\.ts:2:/s);
 });

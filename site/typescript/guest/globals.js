@@ -28,22 +28,13 @@ const UNSUPPORTED_NAMESPACES = {
   WebAssembly: "compile Instance instantiate Memory Module",
 };
 
-/** QuickJS has these, but a program that uses one would fail in Node.js 22.
+/** QuickJS has these, but a program that uses one would fail in Node.js 26.
  * @type {[object, string][]} */
 const NEWER_BUILTINS = [
-  [globalThis, "AsyncDisposableStack DisposableStack Float16Array SuppressedError"],
   [ArrayBuffer.prototype, "immutable sliceToImmutable transferToImmutable"],
-  [DataView.prototype, "getFloat16 setFloat16"],
-  [Error, "isError"],
-  [Iterator, "concat zip zipKeyed"],
+  [Iterator, "zip zipKeyed"],
   [Iterator.prototype, "chunks includes join windows"],
-  [Map.prototype, "getOrInsert getOrInsertComputed"],
-  [Math, "f16round sumPrecise"],
-  [Promise, "try"],
-  [RegExp, "escape"],
-  [Uint8Array, "fromBase64 fromHex"],
-  [Uint8Array.prototype, "setFromBase64 setFromHex toBase64 toHex"],
-  [WeakMap.prototype, "getOrInsert getOrInsertComputed"],
+  [Math, "sumPrecise"],
 ];
 
 export function installGlobals() {

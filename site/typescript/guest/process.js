@@ -5,7 +5,7 @@ import { format } from "./console.js";
 import { addUnsupported, internals, print, STDERR, terminate } from "./internals.js";
 
 /** The oldest version that runs TypeScript. */
-const NODE_VERSION = "22.18.0";
+const NODE_VERSION = "26.1.0";
 /** Node.js's exit code after an error in a handler of `uncaughtException`. */
 const HANDLER_FAILED_EXIT_CODE = 7;
 
