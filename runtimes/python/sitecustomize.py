@@ -9,11 +9,8 @@ if TYPE_CHECKING:
 
 FOLDER = os.path.dirname(os.path.abspath(__file__))
 PARTS = os.environ.get("SQUALL_PARTS", "").split()
-TOO_OLD = (
-    b'{"src":"","dest":"timer","body":{"type":"turn","read":0,"wake":-1,'
-    b'"own":"it runs on a Python older than 3.8"}}\n'
-)
-TOO_OLD_FOR_SERVERS = b"31 escape\nruns on a Python older than 3.9"
+OLDEST_VERSION = (3, 9)
+EXIT_UNAVAILABLE = 69
 
 
 def load(name, caches_bytecode=False):
@@ -82,11 +79,26 @@ def install():
         load("squall_recorder", caches_bytecode=True).install()
 
 
-if "shim" in PARTS and sys.version_info[:2] < (3, 8):
-    os.write(1, TOO_OLD)
-elif "service" in PARTS and sys.version_info[:2] < (3, 9):
-    os.write(0, TOO_OLD_FOR_SERVERS)
-    os.read(0, 1)
-    os._exit(1)
+def refuse_version():
+    # type: () -> None
+    """Reports an old Python. For a shim that is an escape, so squall stops the program."""
+    found = ".".join(map(str, sys.version_info[:3]))
+    oldest = ".".join(map(str, OLDEST_VERSION))
+    reason = "runs on Python " + found + ", but squall needs Python " + oldest + " or later"
+    reason += " (install it from https://www.python.org)"
+
+    if "shim" in PARTS:
+        body = '{"type":"turn","read":0,"wake":-1,"own":"it ' + reason + '"}'
+        os.write(1, ('{"src":"","dest":"timer","body":' + body + "}\n").encode())
+        return
+    if "service" in PARTS:
+        os.write(0, (str(len(reason)) + " escape\n" + reason).encode())
+        os.read(0, 1)
+    os.write(2, ("squall: this program " + reason + "\n").encode())
+    os._exit(EXIT_UNAVAILABLE)
+
+
+if sys.version_info < OLDEST_VERSION:
+    refuse_version()
 else:
     install()

@@ -96,14 +96,14 @@ impl Versions {
         Self { listed: self.listed.clone(), tries_later: false }
     }
 
-    /// Returns the number that distinguishes each listed version: 22 for Go 1.22 or Node.js 22.
+    /// Returns the number that distinguishes each listed version: 26 for Go 1.26 or Node.js 26.
     #[must_use]
     pub fn numbers(&self) -> Vec<u32> {
         self.listed.iter().filter_map(|version| version.rsplit('.').next()?.parse().ok()).collect()
     }
 }
 
-/// Writes `3.8 or later`, `1.19 to 1.26`, or `20, 22 or 24`.
+/// Writes `3.9 or later`, `1.22 to 1.26`, or `26, 28 or 30`.
 impl fmt::Display for Versions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let has_no_gaps = self.numbers().windows(2).all(|pair| pair[0] + 1 == pair[1]);

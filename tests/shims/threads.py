@@ -14,12 +14,8 @@ import subprocess
 import sys
 import threading
 import time
+import uuid
 from concurrent.futures import ThreadPoolExecutor, as_completed
-
-# In Python 3.8, this import starts a subprocess, so the program would not run on the shim.
-USES_UUID = sys.version_info >= (3, 9)
-if USES_UUID:
-    import uuid
 
 MODE = [*sys.argv, ""][1]
 lock, output = threading.Lock(), queue.Queue()
@@ -58,7 +54,7 @@ def noise():
     assert isinstance(now, datetime.datetime)
     order = [it.result() for it in as_completed([pool.submit(str, it) for it in "xyz"])]
     values = (now, time.monotonic(), random.random(), random.Random().random(), {*"abcd"}, order)
-    uuids = (uuid.uuid4(), uuid.uuid1()) if USES_UUID else ()
+    uuids = (uuid.uuid4(), uuid.uuid1())
     return str((values, *uuids, secrets.token_hex(4), os.getpid()))
 
 

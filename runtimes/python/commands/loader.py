@@ -8,7 +8,7 @@ import posix
 import sys
 
 FOLDER = __file__.rpartition("/")[0]
-OLDEST_VERSION = (3, 8)
+OLDEST_VERSION = (3, 9)
 
 
 def restore_variable(name, added):

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import ast
 
-from .paths import Path, PathParser, is_lookup, subscript
+from .paths import Path, PathParser, is_lookup
 from .values import MISSING
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
@@ -164,7 +164,7 @@ class Accesses(PathParser):
 
         is_deletion = type(node.ctx) is ast.Del
         way = KEY if is_deletion else ASSIGN
-        if type(node) is ast.Subscript and type(index := subscript(node)) is ast.Slice:
+        if type(node) is ast.Subscript and type(index := node.slice) is ast.Slice:
             if index.step:
                 way = ANY
             elif is_deletion and not index.upper:

@@ -8,7 +8,7 @@ from . import forms, names
 from .accesses import COMPREHENSIONS
 from .forms import UNKNOWN, member
 from .names import Declarations, last_name
-from .paths import PathParser, encode_key, subscript
+from .paths import PathParser, encode_key
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
 if TYPE_CHECKING:
@@ -259,7 +259,7 @@ class Expressions(PathParser):
 
     def _subscript(self, node: ast.Subscript) -> Any:
         owner = self.value(node.value)
-        index = subscript(node)
+        index = node.slice
         key = self.encoded_key(index)
         if type(index) is not ast.Slice:
             terms = self._terms(index)

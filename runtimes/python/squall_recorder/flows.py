@@ -11,7 +11,6 @@ from .calls import Calls
 from .expressions import is_list, split_sequence
 from .forms import UNKNOWN, member
 from .names import Declarations, last_name
-from .paths import subscript
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
 if TYPE_CHECKING:
@@ -124,7 +123,7 @@ class Flows(Calls):
             if type(single) is ast.Name:
                 self.flow({"path": [self.mangle(single.id)]}, value)
                 assigned.append(single.id)
-            elif type(single) is ast.Subscript and type(subscript(single)) is ast.Slice:
+            elif type(single) is ast.Subscript and type(single.slice) is ast.Slice:
                 self._splice(single, value)
             else:
                 self._assign_entry(single, value, assigned)
@@ -136,8 +135,8 @@ class Flows(Calls):
             if target.attr in names.properties:
                 self.add_site({"name": target.attr, "arguments": [source]})
         else:
-            key = self.encoded_key(subscript(target))
-            self.value(subscript(target))
+            key = self.encoded_key(target.slice)
+            self.value(target.slice)
 
         # In `i, a[i] = …`, the key is the variable's new value.
         if type(key) is dict and key.get("path", [""])[0] in assigned:
@@ -150,7 +149,7 @@ class Flows(Calls):
 
     def _splice(self, target: ast.Subscript, source: Any) -> None:
         owner = self.value(target.value)
-        index = subscript(target)
+        index: Any = target.slice
         bounds = self.bounds(index)
         self.value(index)
 
@@ -185,7 +184,7 @@ class Flows(Calls):
         for target in node.targets:
             if type(target) is not ast.Subscript:
                 continue
-            index = subscript(target)
+            index = target.slice
             path = self.location(target.value)
             if type(index) is not ast.Slice:
                 self.remove_item(path, self.value(target.value), self.encoded_key(index))

@@ -49,11 +49,6 @@ class Formula:
         self.operands = operands
 
 
-def subscript(node: ast.Subscript) -> Any:
-    index: Any = node.slice
-    return index.value if type(index).__name__ == "Index" else index  # a node of Python 3.8
-
-
 def is_lookup(node: Any) -> bool:
     if type(node) is not ast.Call or type(node.func) is not ast.Attribute:
         return False
@@ -76,7 +71,7 @@ class PathParser:
         if type(node) is ast.Attribute:
             return node.value, self.mangle(node.attr)
         if type(node) is ast.Subscript:
-            return node.value, self.key(subscript(node))
+            return node.value, self.key(node.slice)
         if is_lookup(node):
             return node.func.value, self.key(node.args[0])
         return None

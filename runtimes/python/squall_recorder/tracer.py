@@ -90,7 +90,7 @@ def _enter(frame: FrameType, module_name: str) -> Any:
 
 
 def _check_stack() -> None:
-    """Fails before the stack overflows. Python 3.8 aborts if that happens twice in a row."""
+    """Fails before the stack overflows. Python 3.9 aborts if that happens twice in a row."""
     try:
         sys._getframe(sys.getrecursionlimit() - RESERVED_FRAMES)
     except ValueError:

@@ -47,16 +47,13 @@ fn the_loader_of_node_refuses_the_versions_before_the_table() {
 
 #[test]
 fn the_loaders_of_python_refuse_the_versions_before_the_table() {
-    let oldest = |feature| Runtime::PYTHON.versions(feature).unwrap().numbers()[0];
-
-    let loader = read("runtimes/python/sitecustomize.py");
-    for (part, feature) in [("shim", Feature::SHIM), ("service", Feature::SERVER_SHIM)] {
-        let minor = oldest(feature);
-        let condition = format!("\"{part}\" in PARTS and sys.version_info[:2] < (3, {minor})");
-        assert!(loader.contains(&condition), "{condition}");
-        assert!(loader.contains(&format!("a Python older than 3.{minor}")), "{part}");
+    for (file, feature) in [
+        ("sitecustomize.py", Feature::SHIM),
+        ("sitecustomize.py", Feature::SERVER_SHIM),
+        ("commands/loader.py", Feature::THREAD_SWITCHES),
+    ] {
+        let minor = Runtime::PYTHON.versions(feature).unwrap().numbers()[0];
+        let constant = format!("OLDEST_VERSION = (3, {minor})");
+        assert!(read(&format!("runtimes/python/{file}")).contains(&constant), "{file}: {constant}");
     }
-
-    let constant = format!("OLDEST_VERSION = (3, {})", oldest(Feature::THREAD_SWITCHES));
-    assert!(read("runtimes/python/commands/loader.py").contains(&constant), "{constant}");
 }

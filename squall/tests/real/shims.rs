@@ -226,7 +226,7 @@ fn a_hunt_gives_a_program_its_peers_and_names_the_files_that_it_ignores() {
         .assert_stdout_contains("logs: out.log");
 }
 
-/// The launcher imports standard modules ahead of time, and Python 3.8's `uuid` starts a process.
+/// The launcher imports standard modules ahead of time, and one may start a process.
 #[test]
 fn a_hunt_does_not_stall_on_a_standard_module_that_escapes() {
     let shell = install_plain_echo("if not b: import colorsys");

@@ -279,8 +279,7 @@ class RecorderTest(ProgramTest):
         for number in range(8):
             bodies += [{"type": "broadcast", "message": number}, {"type": "generate"}, None]
 
-        # In Python 3.8, importing `uuid` starts a subprocess, which the shim refuses.
-        for name in ["tasks.py"] + ["threads.py"] * (sys.version_info >= (3, 9)):
+        for name in ["tasks.py", "threads.py"]:
             program = REPOSITORY / "tests/shims" / name
             recording = record(program, input_lines(bodies, True), {"SQUALL_SHIM": "0 0 1 2 5 1"})
             self.assertEqual(recording.of("stop"), [])

@@ -1,8 +1,8 @@
-"""The instructions after which Python 3.8 to 3.11 can switch threads, as in Python/ceval.c.
+"""The instructions after which Python 3.9 to 3.11 can switch threads, as in Python/ceval.c.
 
 | version | it looks for a request to switch |
 |---|---|
-| 3.8, 3.9 | after every instruction that does not end with FAST_DISPATCH |
+| 3.9 | after every instruction that does not end with FAST_DISPATCH |
 | 3.10 | after a call, an absolute jump or a taken branch, and at an exception handler |
 | 3.11 | after a backward jump, and after a call that it has not inlined |
 
@@ -33,7 +33,7 @@ def opcodes(*prefixes: str) -> set[int]:
 EXTENDED_ARG = opmap["EXTENDED_ARG"]
 CACHE = opmap.get("CACHE")
 RESUME = opmap.get("RESUME")
-CALLS = opcodes("CALL") - opcodes("CALL_FINALLY")
+CALLS = opcodes("CALL")
 # No switch precedes these, so that a signal handler cannot skip their clean-up.
 PROTECTED = opcodes("SETUP_FINALLY", "SETUP_WITH", "BEFORE_ASYNC_WITH", "YIELD_FROM")
 # They handle StopIteration themselves.
@@ -54,7 +54,6 @@ else:
     FAST = opcodes("POP_JUMP_IF_", "JUMP_IF_TRUE", "JUMP_IF_FALSE", "JUMP_FORWARD", "NOP")
     FAST |= opcodes("LOAD_FAST", "LOAD_CONST", "STORE_FAST", "POP_TOP", "ROT_", "DUP_TOP")
     FAST |= opcodes("IS_OP", "CONTAINS_OP", "LOAD_ASSERTION_ERROR", "END_ASYNC_FOR")
-    FAST |= opcodes("BEGIN_FINALLY", "CALL_FINALLY", "END_FINALLY")
     BRANCHES = set()
     CHECKS = set(opmap.values()) - FAST
     EXIT_ARGUMENTS = bytes([opmap["DUP_TOP"]] * 2)

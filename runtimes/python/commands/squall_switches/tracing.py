@@ -1,4 +1,4 @@
-"""Finds the switch points of Python 3.8 to 3.11, by tracing instructions.
+"""Finds the switch points of Python 3.9 to 3.11, by tracing instructions.
 
 A thread has only one trace function. While a coverage tool or a debugger needs that, a profile
 function finds the switch points at calls.

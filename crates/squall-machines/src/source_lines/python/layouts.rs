@@ -88,7 +88,7 @@ pub(super) enum Format {
     Locations(u64),
 }
 
-const V8: Layout = Layout {
+const V9: Layout = Layout {
     threads: Threads { interpreter: 32, first: 8, id: 176, frame: 24, c_frame: None },
     frame: Frame { caller: 24, code: 32, instruction: 104, locals: 360 },
     code: Code {
@@ -108,11 +108,11 @@ const V8: Layout = Layout {
     attributes: Attributes::Dictionary,
 };
 const V10: Layout = Layout {
-    frame: Frame { instruction: 96, locals: 352, ..V8.frame },
-    code: Code { format: Format::Ranges, ..V8.code },
+    frame: Frame { instruction: 96, locals: 352, ..V9.frame },
+    code: Code { format: Format::Ranges, ..V9.code },
     coroutines: Coroutines::Depth { frame: 16, start: 64, depth: 80 },
     closure: 72,
-    ..V8
+    ..V9
 };
 const V11: Layout = Layout {
     threads: Threads { interpreter: 40, first: 16, id: 152, frame: 56, c_frame: Some(8) },
@@ -162,7 +162,7 @@ impl Layout {
     /// Returns the layout of a version of Python.
     pub(super) const fn of(major: u8, minor: u8) -> Option<Self> {
         match (major, minor) {
-            (3, 8 | 9) => Some(V8),
+            (3, 9) => Some(V9),
             (3, 10) => Some(V10),
             (3, 11) => Some(V11),
             (3, 12) => Some(V12),
