@@ -34,7 +34,7 @@ use_runtime() {
   export PATH=$prefix/bin:$PATH GOTOOLCHAIN=local
 }
 
-# Makes a Go that has a shim available to the current step. Debian's is too old for that.
+# Puts a Go that squall supports on the PATH. Debian 12's is too old.
 use_recent_go() {
   local oldest version
   oldest=$(runtime_versions go shim | sed -n 1p)
@@ -85,21 +85,16 @@ step_node_versions() {
 # The overlays must fit the standard library of every version of Go.
 step_go_versions() {
   has_micromamba || return 0
-  local filters=()
+  local filters=(shims::go stars::go)
   use_runtime go "$1"
   use_dev_build
   go version
 
-  if has_feature go "$1" shim; then
-    (cd tests/shims/go && go vet .)
-    SQUALL=$squall python3 tests/debugger/go/test_recorder.py
-    SQUALL=$squall python3 tests/debugger/go/test_servers.py
-    filters+=(shims::go stars::go)
-  else
-    python3 tests/debugger/go/test_recorder.py Library
-  fi
+  (cd tests/shims/go && go vet .)
+  SQUALL=$squall python3 tests/debugger/go/test_recorder.py
+  SQUALL=$squall python3 tests/debugger/go/test_servers.py
   ! has_feature go "$1" source-lines || filters+=(servers::{lines,attribution}::go)
-  [[ ${#filters[@]} -eq 0 ]] || runtime_tests go "$1" "${filters[@]}"
+  runtime_tests go "$1" "${filters[@]}"
 }
 
 # Tries conda-forge's newest release of a runtime. If only its source lines fail, that version is

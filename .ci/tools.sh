@@ -83,6 +83,7 @@ install_node() {
 
 install_go() {
   debian_packages go:golang-go
+  use_recent_go
 }
 
 # Third-party clients and servers, which the tests use with the systems or compare with them.

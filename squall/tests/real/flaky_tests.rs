@@ -163,7 +163,7 @@ fn a_flag_without_effect_gets_a_warning() {
 fn go_reports_its_skips_and_keeps_the_commands_flags() {
     let shell = Shell::new();
     fs::create_dir(shell.path("app")).unwrap();
-    fs::write(shell.path("app/go.mod"), "module app\n\ngo 1.19\n").unwrap();
+    fs::write(shell.path("app/go.mod"), "module app\n\ngo 1.22\n").unwrap();
     let source = "//go:build slow\n\npackage app\n\nimport \"testing\"\n\n\
                   func TestDb(t *testing.T) { t.Skip() }\n";
     fs::write(shell.path("app/app_test.go"), source).unwrap();

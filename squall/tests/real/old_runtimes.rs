@@ -74,3 +74,20 @@ fn a_lesson_is_not_checked_with_an_old_node() {
 
     assert_refused(&run_with_old(&shell, "learn check echo"), NODE_REFUSAL);
 }
+
+#[test]
+#[cfg(target_os = "linux")]
+fn the_tests_of_an_old_go_get_no_overlay() {
+    let shell = Shell::new();
+    let go = r#"#!/bin/sh
+echo '{"GOROOT": "/nonexistent", "GOVERSION": "go1.21.5"}'
+"#;
+    install(&shell, "old/go", go);
+    fs::write(shell.path("go.mod"), "module app\n").unwrap();
+
+    let path = format!("{}:{}", shell.path("old").display(), *PATH);
+    let mut command = shell.command("hunt --command");
+    let output = command.arg("go test").env("PATH", path).output().unwrap();
+    let reason = "Go 1.22 or later is required for squall's thread switches, but go is Go 1.21.5";
+    assert_refused(&CommandOutput::from_output("hunt --command 'go test'", output), reason);
+}

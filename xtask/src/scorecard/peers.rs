@@ -52,7 +52,7 @@ fn porcupine_times(versus: &Path) -> Result<BTreeMap<String, f64>, Error> {
     let source = root().join("benches/porcupine/main.go");
     fs::copy(&source, path("main.go")).map_err(io(source))?;
     let module = format!(
-        "module versus\n\ngo 1.18\n\nrequire github.com/anishathalye/porcupine v0.0.0\n\n\
+        "module versus\n\ngo 1.22\n\nrequire github.com/anishathalye/porcupine v0.0.0\n\n\
          replace github.com/anishathalye/porcupine => {}\n",
         Path::new(&checkout).display()
     );

@@ -194,7 +194,6 @@ fn prepare_go_build(
     for (_, flags) in build.variables.iter_mut().filter(|(name, _)| name == "GOFLAGS") {
         // In older versions of Go, vet cannot read the files that an overlay adds.
         flags.push_str(&format!(" -vet=off{failfast} '-exec={}'", recorder.display()));
-        *flags = without_needless_quotes(flags);
 
         if call.words[..call.tool_index].iter().any(|word| word.starts_with("GOFLAGS=")) {
             let prefix = format!("{EXTEND_GOFLAGS} {}", shell_quote(flags));
@@ -263,14 +262,6 @@ fn read_invocations(dir: &Path) -> Result<Vec<Invocation>, Failure> {
         commands.push((format!("cd {directory} && env {}", quoted.join(" ")), real_path));
     }
     Ok(commands)
-}
-
-/// Unquotes the flags that contain no space, because Go 1.19 rejects quotes in `GOFLAGS`.
-fn without_needless_quotes(flags: &str) -> String {
-    let words = flags.split(' ').map(|word| {
-        word.strip_prefix('\'').and_then(|rest| rest.strip_suffix('\'')).unwrap_or(word)
-    });
-    words.collect::<Vec<_>>().join(" ")
 }
 
 /// Go extends `PATH`, whose original value must stay that of the plan.

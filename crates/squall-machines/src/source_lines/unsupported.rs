@@ -15,7 +15,7 @@ const OTHER_RUNTIMES: [(&str, &str); 3] = [("bun", "Bun"), ("bun.exe", "Bun"), (
 pub struct UnsupportedRuntime {
     /// Its name with its version, such as `Go 1.99`.
     pub name: String,
-    /// The versions that have source lines, such as `Go 1.19 to 1.26`.
+    /// The versions that have source lines, such as `Go 1.22 to 1.26`.
     pub supported: String,
 }
 

@@ -336,19 +336,3 @@ func history(msg *squall.Message) {
 	}
 	node.Reply(msg, squall.Body{"type": "history_ok", "messages": messages})
 }
-
-// min and max are built in only since Go 1.21.
-
-func min(a, b int) int {
-	if a < b {
-		return a
-	}
-	return b
-}
-
-func max(a, b int) int {
-	if a > b {
-		return a
-	}
-	return b
-}

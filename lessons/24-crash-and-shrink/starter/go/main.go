@@ -395,19 +395,3 @@ func commit(index int) {
 func read(msg *squall.Message) {
 	node.Reply(msg, squall.Body{"type": "read_ok", "value": total})
 }
-
-// min and max are built in only since Go 1.21.
-
-func min(a, b int) int {
-	if a < b {
-		return a
-	}
-	return b
-}
-
-func max(a, b int) int {
-	if a > b {
-		return a
-	}
-	return b
-}

@@ -404,19 +404,3 @@ func execute(command Command) squall.Body {
 		return squall.Body{"type": "cas_ok"}
 	}
 }
-
-// min and max are built in only since Go 1.21.
-
-func min(a, b int) int {
-	if a < b {
-		return a
-	}
-	return b
-}
-
-func max(a, b int) int {
-	if a > b {
-		return a
-	}
-	return b
-}

@@ -63,7 +63,7 @@ fn assert_lines(activity: &[Value], file: &str) {
 }
 
 fn build_go(shell: &Shell, flags: &[&str]) {
-    fs::write(shell.path("go.mod"), "module example.com/lines\ngo 1.19\n").unwrap();
+    fs::write(shell.path("go.mod"), "module example.com/lines\ngo 1.22\n").unwrap();
     fs::write(shell.path("main.go"), include_str!("lines/main.go")).unwrap();
     let mut go = Command::new("go");
     go.args(["build", "-buildvcs=false", "-o", "app"]).args(flags).env("CGO_ENABLED", "0");
@@ -140,7 +140,7 @@ fn go_shows_no_text_of_an_edited_file_and_no_line_of_an_unknown_version() {
     let report = shell.run(&format!("test --cluster test.toml {FLAGS}"));
     let words = Vec::from_iter(report.assert_code(1).stdout.split_whitespace()).join(" ");
     assert!(words.contains("no source lines for Go 1.99"), "{report:#?}");
-    assert!(words.contains("(on app); they need Go 1.19 to "), "{report:#?}");
+    assert!(words.contains("(on app); they need Go 1.22 to "), "{report:#?}");
 }
 
 #[test]

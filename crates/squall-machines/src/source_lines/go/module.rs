@@ -48,32 +48,22 @@ pub(super) struct Layout {
     pub(super) saved_frame: u64,
 }
 
-const V19: Layout = Layout {
-    magic: 0xffff_fff0,
-    function_data: 304,
-    function_bytes: 40,
-    call_bytes: 20,
-    call_name: 12,
-    call_parent: 16,
-    saved_frame: 104,
-};
-const V20: Layout = Layout {
+const V22: Layout = Layout {
     magic: 0xffff_fff1,
     function_data: 320,
     function_bytes: 44,
     call_bytes: 16,
     call_name: 4,
     call_parent: 8,
-    ..V19
+    saved_frame: 104,
 };
 
 impl Layout {
     /// Returns the layout of Go 1.`minor`.
     pub(super) const fn of(minor: u32) -> Option<Self> {
         match minor {
-            19 => Some(V19),
-            20..=24 => Some(V20),
-            25 | 26 => Some(Self { saved_frame: 96, ..V20 }),
+            22..=24 => Some(V22),
+            25 | 26 => Some(Self { saved_frame: 96, ..V22 }),
             _ => None,
         }
     }

@@ -1,3 +1,3 @@
 module queue
 
-go 1.18
+go 1.22

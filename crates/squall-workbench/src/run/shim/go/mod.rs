@@ -16,6 +16,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::{Duration, SystemTime};
 
 use squall_collections::{SortedMap, sort};
+use squall_runtimes::versions::Feature;
 use squall_terminal::files;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_world::ProcessSpec;
@@ -193,7 +194,11 @@ fn build(source: &Path, variant: &Variant) -> Result<PathBuf, ProgramError> {
         command.args(debugger_flags(directory));
     }
     let mut command = match variant.purpose.recorder_settings() {
-        Some(settings) => recorded::wrap_build(&go, &command, settings, &output)?,
+        Some(settings) => {
+            let outdated = |error: ProgramError| ProgramError::Recorder(error.to_string());
+            go.require(Feature::RECORDER).map_err(outdated)?;
+            recorded::wrap_build(&go, &command, settings, &output)?
+        }
         None => {
             command.arg("-o").arg(&output);
             command

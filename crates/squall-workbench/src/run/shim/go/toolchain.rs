@@ -56,6 +56,26 @@ impl Toolchain {
         &self.goversion
     }
 
+    /// Fails if this version is too old for a feature. A version without a number passes.
+    pub(super) fn require(&self, feature: Feature) -> Result<(), ProgramError> {
+        let supported = Runtime::GO.versions(feature).expect("the table has that row");
+        if self.minor().is_some_and(|minor| minor < supported.numbers()[0]) {
+            return Err(ProgramError::Outdated(format!(
+                "Go {supported} is required for squall's {}, but go is {}; try: install the latest \
+                 release from https://go.dev/dl",
+                feature.name,
+                self.goversion.replace("go1", "Go 1")
+            )));
+        }
+        Ok(())
+    }
+
+    /// Returns 22 for Go 1.22.5.
+    fn minor(&self) -> Option<u32> {
+        let (_, digits) = self.goversion.split_once("go1.")?;
+        digits.split(|character: char| !character.is_ascii_digit()).next()?.parse().ok()
+    }
+
     pub(super) fn has_linker_flags(&self) -> bool {
         self.goflags.contains("-ldflags")
     }
@@ -95,12 +115,10 @@ impl Toolchain {
         has_hooks: bool,
     ) -> Result<Command, ProgramError> {
         let version = self.goversion.replace("go1", "Go 1");
-        let digits = self.goversion.split("go1.").nth(1).unwrap_or_default();
-        let minor = digits.split(|it: char| !it.is_ascii_digit()).next().unwrap_or_default();
 
         // With an older version, the overlay is not deterministic.
         let supported = Runtime::GO.versions(Feature::SHIM).expect("the table has that row");
-        if minor.parse().is_ok_and(|minor: u32| minor < supported.numbers()[0]) {
+        if self.minor().is_some_and(|minor| minor < supported.numbers()[0]) {
             return Err(ProgramError::NeedsRealTime(format!(
                 "virtual time needs Go {} or newer, or a compiled program, but this is {version}",
                 supported.oldest()
@@ -133,6 +151,7 @@ impl Toolchain {
             course_hooks::go::skip_virtual_syncs(&root.join("src"), &mut files);
         }
         if has_hooks {
+            self.require(Feature::HOOKS)?;
             overlay::add_file_hooks(&root.join("src"), &mut files);
             course_hooks::go::add_sync_hooks(&root.join("src"), directory, &mut files);
         }
@@ -165,19 +184,21 @@ impl Toolchain {
 /// Returns the variables with which `go test` builds tests for the system-call layer.
 ///
 /// # Errors
-/// Fails if Go is not installed, or if the cache is not writable.
+/// Fails if Go is missing or too old, or if the cache is not writable.
 pub fn go_test_variables(directory: &Path) -> Result<Vec<(String, String)>, ProgramError> {
     let go = Toolchain::detect(directory)?;
+    go.require(Feature::THREAD_SWITCHES)?;
     overlay_variables(&go, &overlay::files_for_tests(&go.goroot.join("src")), "-count=1 ")
 }
 
 /// Returns the variables with which `go build` and `go run` add the course's hooks to a server.
 ///
 /// # Errors
-/// Fails if Go is not installed, if the cache is not writable, or if the hooks do not compile with
-/// this version of Go.
+/// Fails if Go is missing or too old, if the cache is not writable, or if the hooks do not compile
+/// with this version of Go.
 pub fn go_hook_variables(directory: &Path) -> Result<Vec<(String, String)>, ProgramError> {
     let go = Toolchain::detect(directory)?;
+    go.require(Feature::HOOKS)?;
     let files = course_hooks::go::files_for_server(&go.goroot.join("src"), directory);
     let variables = overlay_variables(&go, &files, "")?;
 
