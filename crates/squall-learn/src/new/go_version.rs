@@ -7,12 +7,13 @@ use std::process::Command;
 
 use squall_world::LockedSpawn;
 
-/// The minor version if Go is not installed yet: the first with a variable for each iteration.
-const DEFAULT_MINOR: u32 = 22;
+/// The minor version if Go is missing or older. An older Go then names it in its compiler errors.
+const OLDEST_MINOR: u32 = 22;
 
 /// Returns a `go.mod` file with the installed version in its `go` line.
 pub(super) fn declare_installed(manifest: &str) -> String {
-    let directive = format!("go 1.{}\n", installed_minor().unwrap_or(DEFAULT_MINOR));
+    let minor = installed_minor().unwrap_or_default().max(OLDEST_MINOR);
+    let directive = format!("go 1.{minor}\n");
     let lines = manifest.split_inclusive('\n');
     lines.map(|line| if line.starts_with("go ") { directive.as_str() } else { line }).collect()
 }
