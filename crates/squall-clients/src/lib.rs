@@ -22,7 +22,6 @@ mod nats;
 mod postgres;
 mod redis;
 mod systems;
-pub mod traffic;
 
 use std::cell::Cell;
 use std::fmt::Display;

@@ -1,10 +1,9 @@
 //! Recognizes the HTTP requests and responses that pass through the proxies, for display.
 
-use httparse::{EMPTY_HEADER, Request, Response, Status};
 use serde_json::Value;
+use squall_traffic::Sender;
+use squall_traffic::http::{Head, StartLine};
 
-/// Maximum number of headers in a message that is recognized.
-const HEADERS_MAX: usize = 32;
 /// Length at which a request's path is truncated.
 const PATH_CHARS_MAX: usize = 40;
 
@@ -29,18 +28,16 @@ pub struct HttpMessage {
 
 /// Returns the name and body of the message with which `bytes` start, if they do.
 pub(crate) fn parse(bytes: &[u8]) -> Option<(String, Value)> {
-    let (mut first, mut second) = ([EMPTY_HEADER; HEADERS_MAX], [EMPTY_HEADER; HEADERS_MAX]);
-    let (mut request, mut response) = (Request::new(&mut first), Response::new(&mut second));
-    let (name, length) = match (request.parse(bytes), response.parse(bytes)) {
-        (Ok(Status::Complete(length)), _) => {
-            let path: String =
-                request.path?.chars().take_while(|it| *it != '?').take(PATH_CHARS_MAX).collect();
-            (format!("{} {path}", request.method?), length)
+    let parse_from = |sender| Head::parse(bytes, sender).ok();
+    let head = parse_from(Sender::Client).or_else(|| parse_from(Sender::Server))?;
+    let name = match head.start {
+        StartLine::Request { method, target } => {
+            let path = target.chars().take_while(|character| *character != '?');
+            format!("{method} {}", String::from_iter(path.take(PATH_CHARS_MAX)))
         }
-        (_, Ok(Status::Complete(length))) => (response.code?.to_string(), length),
-        _ => return None,
+        StartLine::Response { status } => status.to_string(),
     };
-    Some((name, serde_json::from_slice(&bytes[length..]).unwrap_or_default()))
+    Some((name, serde_json::from_slice(&bytes[head.length..]).unwrap_or_default()))
 }
 
 #[cfg(test)]

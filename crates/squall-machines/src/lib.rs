@@ -75,9 +75,8 @@ pub use self::sdk_files::SdkChunk;
 pub use self::simulation::{
     Activity, ActivityKind, ChangeKind, ChangedFiles, CrashPoint, Environment, FileAction,
     FileChange, FileOperation, Interception, Interceptor, NodeDisk, ShimCommand, ShimLauncher,
-    Simulation, SimulationConfig, Snapshots, Storm, StormLimit, Transfer,
+    Simulation, SimulationConfig, Snapshots, Storm, StormLimit,
 };
-pub use self::source_lines::sqlite::{SqliteResult, SqliteStatement, SqliteValue};
 pub use self::source_lines::{SourceLine, UnsupportedRuntime};
 pub use squall_kernel::{DiskFailure, StallPoint};
 

@@ -6,10 +6,10 @@ use std::io::{self, BufWriter, Write};
 use std::path::Path;
 
 use serde_json::{Value, json};
-use squall_clients::traffic::accesses::{self, Access, Boundary};
-use squall_clients::traffic::{Call, Decoder, Message, describe_payload, mask_secrets};
 use squall_machines::{Activity, ActivityKind, Attribution, Owner, SourceLine};
 use squall_terminal::secrets::Masker;
+use squall_traffic::accesses::{self, Access, Boundary};
+use squall_traffic::{Call, Decoder, Message, describe_payload, mask_secrets};
 
 use crate::sources::Sources;
 use crate::sqlite::{Databases, describe_commits};

@@ -1,8 +1,8 @@
 //! Checks a plan's invariants against the recorded HTTP calls between simulated servers.
 
 use serde_json::{Value, json};
-use squall_clients::traffic::{Call, Decoder};
 use squall_machines::{Activity, ActivityKind};
+use squall_traffic::{Call, Decoder};
 use squall_world::Finding;
 use squall_world::monitor::{Monitor, MonitorEvent};
 

@@ -63,6 +63,11 @@ impl Server {
         self.add(ProcessEvent::Received(socket, bytes.into()));
     }
 
+    fn dial(&mut self, socket: u32, peer: &str) {
+        let local = "10.0.0.1:40000".parse().unwrap();
+        self.add(ProcessEvent::Dialed(socket, local, peer.parse().unwrap()));
+    }
+
     fn post(&mut self, socket: u32) {
         self.receive(socket, format!("POST /echo HTTP/1.1\r\nContent-Length: 7\r\n\r\n{BODY}"));
     }
@@ -144,6 +149,40 @@ fn a_programs_own_frames_are_decoded() {
 
     let steps = server.ask(&Query::Steps);
     assert!([" add ", " ping\n", " pong\n"].iter().all(|name| steps.contains(name)), "{steps}");
+}
+
+#[test]
+fn replies_in_resp3_are_decoded() {
+    let mut server = Server::start();
+    server.dial(3, "10.0.0.2:6379");
+    server.add(ProcessEvent::Sent(3, b"*2\r\n$7\r\nHGETALL\r\n$4\r\ncart\r\n".into()));
+    server.wait();
+    server.receive(3, "%1\r\n$5\r\ntotal\r\n,2.5\r\n");
+
+    let steps = server.ask(&Query::Steps);
+    assert!(steps.contains("reply for HGETALL") && steps.contains("total 2.5"), "{steps}");
+}
+
+#[test]
+fn sql_is_decoded_without_its_login() {
+    let message = |tag: u8, body: &str| {
+        let length = u32::try_from(body.len() + 4).unwrap().to_be_bytes();
+        [&[tag][..], &length, body.as_bytes()].concat()
+    };
+
+    let mut server = Server::start();
+    server.dial(3, "10.0.0.2:5432");
+    server.add(ProcessEvent::Sent(3, b"\0\0\0\x12\0\x03\0\0user\0app\0\0".into()));
+    server.receive(3, message(b'R', "\0\0\0\x03"));
+    server.add(ProcessEvent::Sent(3, message(b'p', "hunter2\0")));
+    server.receive(3, [message(b'R', "\0\0\0\0"), message(b'Z', "I")].concat());
+    server.add(ProcessEvent::Sent(3, message(b'Q', "DELETE FROM carts\0")));
+    server.wait();
+    server.receive(3, [message(b'C', "DELETE 2\0"), message(b'Z', "I")].concat());
+
+    let steps = server.ask(&Query::Steps);
+    assert!(steps.contains("reply for query") && steps.contains("2 rows"), "{steps}");
+    assert!(!steps.contains("hunter2"), "{steps}");
 }
 
 #[test]

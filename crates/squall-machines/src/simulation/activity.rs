@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 use squall_history::observations::Observation;
 use squall_kernel::{DiskEvent, Frame, SDK_STREAMS, Segment};
+use squall_traffic::{SqliteStatement, Transfer};
 
 use super::{Simulation, State};
 use crate::attribution::{Attribution, Owner, Tracker};
-use crate::source_lines::sqlite::{self, SqliteStatement};
+use crate::source_lines::sqlite;
 use crate::source_lines::{CallSource, LineReader, SourceLine, UnsupportedRuntime};
 
 /// The recording ends at this size.
@@ -104,22 +105,6 @@ pub enum ActivityKind {
     LostCommits(String, Vec<u64>),
     /// One of its programs has no source lines, because of its runtime. Each is listed once.
     UnsupportedRuntime(UnsupportedRuntime),
-}
-
-/// A part of a TCP stream.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct Transfer {
-    /// The receiving end. The end that connected is even, and the other one is the next number.
-    pub end: u64,
-    /// The receiving node.
-    pub to: usize,
-    /// Whether it follows a pause, or data in the other direction.
-    pub starts_burst: bool,
-    /// The number of bytes.
-    pub length: usize,
-    /// The first of those bytes.
-    pub bytes: Vec<u8>,
 }
 
 #[derive(Default)]

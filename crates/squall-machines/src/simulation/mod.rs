@@ -50,7 +50,7 @@ use tokio::time::{Instant, timeout_at};
 
 use self::activity::Recorder;
 pub(crate) use self::activity::display as display_data_path;
-pub use self::activity::{Activity, ActivityKind, FileAction, Transfer};
+pub use self::activity::{Activity, ActivityKind, FileAction};
 pub(crate) use self::changed_files::PrivateDir;
 pub use self::changed_files::{ChangeKind, ChangedFiles, FileChange};
 use self::commands::Running;

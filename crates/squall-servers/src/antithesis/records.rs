@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::{Deserializer, Value};
-use squall_clients::traffic::describe_payload;
+use squall_traffic::describe_payload;
 
 /// A longer line is an error.
 const LINE_BYTES_MAX: usize = 1 << 20;

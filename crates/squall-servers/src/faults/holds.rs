@@ -2,9 +2,9 @@
 
 use std::collections::VecDeque;
 
-use squall_clients::traffic::{Call, Decoder, accesses};
 use squall_machines::{Activity, Interception, Interceptor, Simulation};
 use squall_terminal::secrets::mask;
+use squall_traffic::{Call, Decoder, accesses};
 use squall_world::Plan;
 use squall_world::holds::Hold;
 

@@ -1,17 +1,21 @@
-//! Turns the packets of all connections into messages, and pairs those with each other.
+//! Turns the packets of all connections into messages, which both ends know by the same id.
 
 use std::collections::VecDeque;
 use std::net::SocketAddr;
 
+use serde::de::IgnoredAny;
 use serde_json::Value;
 use squall_collections::SortedMap;
+use squall_traffic::Sender;
+use squall_traffic::packets::{Packet, PacketKind, Splitter};
 
-use super::packets::{Packet, Protocol, Stream};
 use super::texts::Texts;
 use crate::recording::{Message, Wire};
 
-/// Beyond this many requests without a response, a connection forgets the oldest.
-const PENDING_MAX: usize = 1_000;
+/// Of a larger payload, a recording keeps only the size.
+const PAYLOAD_BYTES_MAX: usize = 128 << 10;
+/// A text that is not JSON is cut at this length.
+const TEXT_BYTES_MAX: usize = 1_000;
 
 /// A sender's and a recipient's address.
 type Link = (SocketAddr, SocketAddr);
@@ -24,18 +28,7 @@ pub(super) struct Connection {
     /// From this end to the other.
     link: Link,
     is_dialer: bool,
-    protocol: Option<Protocol>,
-    incoming: Stream,
-    outgoing: Stream,
-    pending: VecDeque<PendingRequest>,
-}
-
-#[derive(Debug)]
-struct PendingRequest {
-    id: u64,
-    name: String,
-    /// The field `id`, by which a response in JSON-RPC refers to it.
-    tag: Option<Value>,
+    splitter: Splitter,
 }
 
 /// The state that both ends of a connection share.
@@ -49,15 +42,7 @@ pub(super) struct Network {
 
 impl Connection {
     pub(super) fn new(template: Message, link: Link, is_dialer: bool) -> Self {
-        Self {
-            template,
-            link,
-            is_dialer,
-            protocol: None,
-            incoming: Stream::new(!is_dialer),
-            outgoing: Stream::new(is_dialer),
-            pending: VecDeque::new(),
-        }
+        Self { template, link, is_dialer, splitter: Splitter::default() }
     }
 
     /// Returns the messages that some bytes complete.
@@ -67,66 +52,33 @@ impl Connection {
         is_outgoing: bool,
         network: &mut Network,
     ) -> Vec<Message> {
-        let stream = if is_outgoing { &mut self.outgoing } else { &mut self.incoming };
-        stream.extend(bytes);
-        self.protocol = self.protocol.or_else(|| stream.detect_protocol());
-
-        let mut messages = Vec::new();
-        while let Some(protocol) = self.protocol {
-            let stream = if is_outgoing { &mut self.outgoing } else { &mut self.incoming };
-            let oldest = self.pending.front().map_or("", |request| &request.name);
-            let Some(packet) = stream.next_packet(protocol, oldest) else { break };
-
-            let id = if is_outgoing {
-                network.send(self.link, stream.offset)
+        let sender = if is_outgoing == self.is_dialer { Sender::Client } else { Sender::Server };
+        let (local, peer) = self.link;
+        let packets = self.splitter.add(bytes, sender, &mut |end| {
+            if is_outgoing {
+                network.send((local, peer), end)
             } else {
-                network.receive((self.link.1, self.link.0), stream.offset)
-            };
-            if packet.wire == Wire::Response && packet.name == "101" {
-                self.protocol = Some(Protocol::WebSocket);
+                network.receive((peer, local), end)
             }
+        });
 
-            let mut message = Message {
-                id: Some(id),
-                wire: Some(packet.wire),
-                body: packet.body(),
-                text: network.texts.number(&packet.payload),
-                ..self.template.clone()
-            };
-            self.pair(packet, protocol, is_outgoing, &mut message);
-            messages.push(message);
-        }
-        messages
-    }
-
-    /// Names a message, and notes the request that it is, or that it answers.
-    fn pair(&mut self, packet: Packet, protocol: Protocol, is_outgoing: bool, own: &mut Message) {
-        own.name = packet.name;
-        if protocol == Protocol::WebSocket {
-            return;
-        }
-
-        let is_ordered = protocol != Protocol::Other;
-        let tag = if is_ordered { None } else { own.parse_body().get("id").cloned() };
-        if is_outgoing == self.is_dialer {
-            if self.pending.len() == PENDING_MAX {
-                self.pending.pop_front();
-            }
-            let name = own.name.clone();
-            self.pending.extend(own.id.map(|id| PendingRequest { id, name, tag }));
-            return;
-        }
-
-        // Without an order or a tag, only a single candidate is certain.
-        let index = match &tag {
-            Some(_) => self.pending.iter().position(|request| request.tag == tag),
-            None => (is_ordered || self.pending.len() == 1).then_some(0),
+        let to_message = |packet: Packet| Message {
+            id: Some(packet.id),
+            wire: Some(match packet.kind {
+                PacketKind::Request => Wire::Request,
+                PacketKind::Response => Wire::Response,
+                PacketKind::Frame => Wire::Frame,
+            }),
+            body: to_json(&packet.payload),
+            text: network.texts.number(&packet.payload),
+            answers: packet.answers.as_ref().map(|request| request.id),
+            name: match packet.answers {
+                Some(request) if !is_outgoing => format!("{} for {}", packet.name, request.name),
+                _ => packet.name,
+            },
+            ..self.template.clone()
         };
-        let Some(request) = index.and_then(|index| self.pending.remove(index)) else { return };
-        own.answers = Some(request.id);
-        if !is_outgoing {
-            own.name = format!("{} for {}", own.name, request.name);
-        }
+        packets.into_iter().map(to_message).collect()
     }
 }
 
@@ -159,5 +111,18 @@ impl Network {
     const fn next_id(&mut self) -> u64 {
         self.message_count += 1;
         self.message_count
+    }
+}
+
+/// Returns a payload as JSON, in which any other text is a string. It may be empty.
+fn to_json(payload: &[u8]) -> String {
+    let payload = payload.trim_ascii();
+    if payload.len() > PAYLOAD_BYTES_MAX {
+        Value::from(format!("({} bytes)", payload.len())).to_string()
+    } else if payload.is_empty() || serde_json::from_slice::<IgnoredAny>(payload).is_ok() {
+        String::from_utf8_lossy(payload).into_owned()
+    } else {
+        let start = &payload[..payload.len().min(TEXT_BYTES_MAX)];
+        Value::from(String::from_utf8_lossy(start)).to_string()
     }
 }

@@ -13,12 +13,8 @@
 
 mod clients;
 mod connections;
-mod framing;
-mod http;
-mod packets;
 mod texts;
 mod timeline;
-mod websocket;
 
 use std::net::{IpAddr, SocketAddr};
 use std::path::Path;
@@ -27,6 +23,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 use squall_collections::SortedMap;
 use squall_history::observations::{Observation, ProcessEvent};
+use squall_traffic::packets::find_records;
 
 use self::connections::{Connection, Network};
 use super::{Capture, Message, RecordingError, Step, StepKind};
@@ -137,7 +134,7 @@ impl Capture {
                 process.connections.remove(&socket);
             }
             ProcessEvent::Written(file, bytes) => {
-                for record in framing::find_records(&bytes) {
+                for record in find_records(&bytes) {
                     let text = self.servers.network.texts.number(record);
                     self.add_own_event(&mut process, &json!(["stored", text, file]));
                 }

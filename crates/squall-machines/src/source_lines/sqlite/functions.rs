@@ -1,7 +1,7 @@
 //! The functions of SQLite's C interface that get breakpoints, and their arguments.
 
 use super::super::process::Process;
-use super::SqliteValue;
+use squall_traffic::SqliteValue;
 
 /// A longer value is not recorded.
 const VALUE_BYTES_MAX: u64 = 8 << 10;

@@ -3,6 +3,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use squall_traffic::{SqliteResult, SqliteStatement, SqliteValue};
+
 use super::super::CallSource;
 use super::super::process::Process;
 use super::functions::{
@@ -10,7 +12,6 @@ use super::functions::{
     to_int,
 };
 use super::timeline::{Mark, Timeline};
-use super::{SqliteResult, SqliteStatement, SqliteValue};
 
 /// The number of rows that are kept of a result.
 const ROWS_MAX: usize = 3;
@@ -318,7 +319,7 @@ impl Prepared {
             }
         };
 
-        let size = value.size();
+        let size = memory_size(&value);
         store(row, index, value);
         log.bytes += size;
         Some(())
@@ -334,7 +335,7 @@ impl Connection {
 
 impl Log {
     fn add(&mut self, statement: SqliteStatement, source: CallSource) -> usize {
-        let values: usize = statement.parameters.iter().map(SqliteValue::size).sum();
+        let values: usize = statement.parameters.iter().map(memory_size).sum();
         self.bytes += size_of::<Execution>() + statement.sql.len() + values;
 
         let executed = self.timeline.mark();
@@ -375,4 +376,8 @@ fn store<T: Default>(values: &mut Vec<T>, index: usize, value: T) {
         values.resize_with(index + 1, T::default);
     }
     values[index] = value;
+}
+
+const fn memory_size(value: &SqliteValue) -> usize {
+    size_of::<SqliteValue>() + if let SqliteValue::Text(text) = value { text.len() } else { 0 }
 }
