@@ -1,11 +1,13 @@
 //! Converts YAML to entries, resolving aliases and merge keys.
+//!
+//! Like Compose's parser, `granit-parser` accepts more than the standard does: a closing bracket or
+//! the rest of a quoted text below its key, and a tab after a colon.
 
 use std::collections::BTreeMap;
 
-use serde_json::Value;
-use yaml_rust2::Yaml;
+use granit_parser::{ErrorKind, Event, Parser, ScalarStyle, ScanError, StrInput};
+use serde_json::{Number, Value};
 
-use crate::yaml_events::{self, Event, EventKind, Events};
 use crate::{Entry, EntryValue, Error};
 
 /// Maximum number of values, counting each copy that an alias makes. A larger file is rejected.
@@ -15,30 +17,37 @@ const DEPTH_MAX: usize = 64;
 
 /// Returns up to `count` documents.
 pub(crate) fn parse(text: &str, count: usize) -> Result<Vec<Entry>, Error> {
-    read_documents(yaml_events::standard(text), count).or_else(|first| {
-        let Some(events) = yaml_events::lenient(text) else { return Err(first) };
-        // The parser that got further has found the actual mistake.
-        read_documents(events, count).map_err(|it| if it.line > first.line { it } else { first })
-    })
-}
-
-fn read_documents(events: Events<'_>, count: usize) -> Result<Vec<Entry>, Error> {
-    let mut reader = YamlReader { events, anchors: BTreeMap::new(), value_count: 0 };
+    let parser = Parser::new_from_str(text);
+    let mut reader = YamlReader { parser, anchors: BTreeMap::new(), value_count: 0 };
     let roots = std::iter::from_fn(|| reader.read_value("the file", 0).transpose());
     roots.take(count).map(|root| Ok(Entry { line: 0, ..root? })).collect()
 }
 
 struct YamlReader<'t> {
-    events: Events<'t>,
+    parser: Parser<'t, StrInput<'t>>,
     /// Each anchor's entry, and the number of values in it.
-    anchors: BTreeMap<String, (Entry, usize)>,
+    anchors: BTreeMap<usize, (Entry, usize)>,
     value_count: usize,
 }
 
-impl YamlReader<'_> {
+impl<'t> YamlReader<'t> {
+    /// Returns the next event that starts a value, and its line. Returns `None` at the end of a
+    /// list, a table or the file.
+    fn next_node(&mut self) -> Result<Option<(Event<'t>, usize)>, Error> {
+        for next in &mut self.parser {
+            let (event, span) = next.map_err(|error| syntax_error(&error))?;
+            match event {
+                Event::SequenceEnd { .. } | Event::MappingEnd { .. } => break,
+                _ if event.is_node() => return Ok(Some((event, span.start.line()))),
+                _ => {}
+            }
+        }
+        Ok(None)
+    }
+
     /// Reads the next value, or returns `None` at the end of the enclosing collection.
     fn read_value(&mut self, key: &str, depth: usize) -> Result<Option<Entry>, Error> {
-        let Event { kind, line, anchor, tag } = (self.events)()?;
+        let Some((event, line)) = self.next_node()? else { return Ok(None) };
         let before = self.value_count;
         self.value_count += 1;
         if self.value_count > VALUES_MAX || depth > DEPTH_MAX {
@@ -46,25 +55,29 @@ impl YamlReader<'_> {
             return Err(Error { line, text });
         }
 
+        let anchor = event.anchor_id();
+        let tag = event.tag().map(|tag| [tag.handle(), tag.suffix()].concat());
         let mut unquoted_text = None;
-        let item = match kind {
-            EventKind::Alias(anchor) => {
+        let item = match event {
+            Event::Alias { anchor_id, .. } => {
                 let missing = || Error { line, text: "an alias has no earlier anchor".to_owned() };
-                let (entry, size) = self.anchors.get(&anchor).ok_or_else(missing)?;
+                let (entry, size) = self.anchors.get(&anchor_id).ok_or_else(missing)?;
                 self.value_count += size;
                 return Ok(Some(Entry { key: key.to_owned(), line, ..entry.clone() }));
             }
-            EventKind::Scalar { text, is_plain: false } => EntryValue::Scalar(text.into()),
-            EventKind::Scalar { text, is_plain: true } => {
-                unquoted_text = Some(text.clone());
+            Event::Scalar { value, style: ScalarStyle::Plain { implicit, .. }, .. } => {
+                // The parser reports an omitted value as `~`.
+                let text = if implicit { "" } else { &value };
+                unquoted_text = Some(text.to_owned());
                 EntryValue::Scalar(parse_scalar(text))
             }
-            EventKind::List => {
+            Event::Scalar { value, .. } => EntryValue::Scalar(value.into()),
+            Event::SequenceStart { .. } => {
                 let elements = std::iter::from_fn(|| self.read_value(key, depth + 1).transpose());
                 EntryValue::List(elements.collect::<Result<_, _>>()?)
             }
-            EventKind::Table => EntryValue::Table(self.read_table(depth + 1)?),
-            EventKind::End => return Ok(None),
+            Event::MappingStart { .. } => EntryValue::Table(self.read_table(depth + 1)?),
+            _ => return Err(Error { line, text: "invalid YAML: expected a value".to_owned() }),
         };
 
         let entry = Entry { key: key.to_owned(), line, item, tag, unquoted_text };
@@ -101,15 +114,30 @@ impl YamlReader<'_> {
     }
 }
 
-fn parse_scalar(text: String) -> Value {
-    let value: Value = match Yaml::from_str(&text) {
-        Yaml::Integer(number) => number.into(),
-        Yaml::Boolean(flag) => flag.into(),
-        Yaml::Null => Value::Null,
-        real @ Yaml::Real(_) => real.as_f64().into(),
-        _ => return text.into(),
+fn syntax_error(error: &ScanError) -> Error {
+    let problem = match error.kind() {
+        // Compose accepts this, as in `[wget, -O, -, URL]`.
+        ErrorKind::PlainScalarStartsWithDashFlowIndicator => {
+            "a dash by itself needs quotes within brackets; write \"-\"".to_owned()
+        }
+        _ => error.info(),
     };
-    // YAML 1.1 leaves strings such as `08` and `1e3` unquoted, and they must not change.
-    let printed = value.to_string();
-    if value.is_number() && printed != text { text.into() } else { value }
+    Error { line: error.marker().line(), text: format!("invalid YAML: {problem}") }
+}
+
+/// Resolves the type of an unquoted scalar.
+fn parse_scalar(text: &str) -> Value {
+    match text {
+        "" | "~" | "null" => Value::Null,
+        "true" | "True" | "TRUE" => true.into(),
+        "false" | "False" | "FALSE" => false.into(),
+        _ => {
+            let integer = text.parse::<i64>().ok().map(Number::from);
+            let number = integer.or_else(|| Number::from_f64(text.parse().ok()?));
+
+            // YAML 1.1 leaves strings such as `08` and `1e3` unquoted, and they must not change.
+            let exact = number.filter(|number| number.to_string() == text);
+            exact.map_or_else(|| text.into(), Value::Number)
+        }
+    }
 }

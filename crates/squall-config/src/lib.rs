@@ -6,7 +6,6 @@
 mod from_toml;
 mod from_yaml;
 pub mod template;
-mod yaml_events;
 
 use std::fmt;
 

@@ -21,8 +21,8 @@ fn read(main: &str, others: &[(&str, &str)]) -> Value {
 
 #[test]
 fn a_closing_bracket_may_line_up_with_its_key() {
-    let project = read("services:\n  app:\n    command: [\n    cat, -, 'a\n    b'\n    ]", &[]);
-    assert_eq!(project["services"]["app"]["command"], json!(["cat", "-", "a b"]));
+    let project = read("services:\n  app:\n    command: [\n    cat, -n, 'a\n    b'\n    ]", &[]);
+    assert_eq!(project["services"]["app"]["command"], json!(["cat", "-n", "a b"]));
 }
 
 #[test]
@@ -52,6 +52,7 @@ fn a_mistake_is_reported_instead_of_ignored() {
         ("environment: [A: 1]", ":3: environment has a list or a table in place of a string"),
         ("volumes: [data:/data]", "data is not declared"),
         ("env_file: windows.env", "windows.env:2: expected NAME=VALUE"),
+        ("command: [cat, -]", ":3: invalid YAML: a dash by itself needs quotes"),
         ("command: [!tag, \"\\", "invalid YAML"),
     ] {
         let main = format!("services:\n  app:\n    {setting}");

@@ -58,6 +58,6 @@ fn the_compose_file_is_valid_yaml() {
     let shell = Shell::new();
     shell.run("new python g-set --dir mine").assert_code(0);
     let file = shell.run("run --bin mine/node.py -w g-set --print-compose").stdout;
-    let nodes = &yaml_rust2::YamlLoader::load_from_str(&file).unwrap()[0]["services"];
+    let nodes = &squall_config::Entry::from_yaml(&file).unwrap().json()["services"];
     assert!(["n1", "n3"].iter().all(|name| nodes[*name]["command"].is_array()), "{file}");
 }
