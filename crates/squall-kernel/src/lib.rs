@@ -72,6 +72,8 @@ pub use self::kernel::{DATA_DIR, INIT, Kernel, MISSING_SERVICES, SDK_DIR, SDK_ST
 pub use self::mask::mask_numbers;
 pub use self::processes::signals::Delivery;
 pub use self::scheduler::{Next, Resume};
-pub use self::shims::{DataChange, ShimKernel, ShimResponse};
+pub use self::shims::{
+    DataChange, PlannedChange, ShimKernel, ShimResponse, SocketCall, SocketOperation,
+};
 pub use self::stdio::{DISK_JOURNAL_SUFFIX, Stdio, StdioOutput};
 pub use self::switches::{BreakpointAction, PYTHON_HOOKS_DIR};

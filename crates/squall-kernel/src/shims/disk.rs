@@ -16,6 +16,17 @@ const STALLED_SYNC_US: u64 = 5_000;
 /// A sync that cannot complete before the next kill is repeated at this interval.
 const ENDLESS_SYNC_US: u64 = 60_000_000;
 
+/// A change to the data directory that a program is about to make.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PlannedChange {
+    /// It writes to an open file, or truncates it.
+    Write,
+    /// It creates a name.
+    NewName,
+    /// It opens, replaces or removes an existing name, which needs no space.
+    ExistingName,
+}
+
 /// A completed change to the data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
@@ -37,21 +48,19 @@ pub enum DataChange {
 }
 
 impl ShimKernel {
-    /// Decides whether a write, or a change of a name, may proceed. `has_sent` is whether the
-    /// machine has sent data in this turn.
-    pub fn admit_change(
-        &mut self,
-        is_write: bool,
-        needs_space: bool,
-        has_sent: bool,
-    ) -> ShimResponse {
-        let error = match self.kernel.disk.failure {
-            Some(DiskFailure::Full) if needs_space => Some("ENOSPC"),
-            Some(DiskFailure::Errors) if is_write => self.draw_io_error(),
+    /// Decides whether a change may proceed. `has_sent` is whether the machine has sent data in
+    /// this turn.
+    pub fn admit_change(&mut self, change: PlannedChange, has_sent: bool) -> ShimResponse {
+        let error = match (&self.kernel.disk.failure, change) {
+            (Some(DiskFailure::Full), PlannedChange::Write | PlannedChange::NewName) => {
+                Some("ENOSPC")
+            }
+            (Some(DiskFailure::Errors), PlannedChange::Write) => self.draw_io_error(),
             _ => None,
         };
         if let Some(error) = error {
-            return self.inject(if is_write { "write" } else { "open" }, error);
+            let call = if change == PlannedChange::Write { "write" } else { "open" };
+            return self.inject(call, error);
         }
 
         if has_sent && self.kernel.disk.crash_points.awaits_message {

@@ -5,13 +5,15 @@
 
 mod disk;
 mod memory;
+mod socket_call;
 mod sockets;
 
 use alloc::collections::BTreeMap;
 use alloc::string::String;
 use alloc::vec::Vec;
 
-pub use self::disk::DataChange;
+pub use self::disk::{DataChange, PlannedChange};
+pub use self::socket_call::{SocketCall, SocketOperation};
 use crate::abi::{MICROSECOND, MILLISECOND, POLLERR, POLLHUP, POLLIN, POLLOUT};
 use crate::kernel::Kernel;
 use crate::scheduler::Wait;

@@ -3,17 +3,15 @@
 use alloc::format;
 use alloc::string::{String, ToString};
 use core::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddrV4};
-use core::str::FromStr;
 
 use super::memory::{ARGUMENT, CallMemory, DATA, LENGTH};
-use super::{FIRST_SOCKET, ShimKernel, ShimResponse};
+use super::{FIRST_SOCKET, ShimKernel, ShimResponse, SocketCall, SocketOperation};
 use crate::abi::{
     AF_INET, AF_INET6, AF_UNIX, EINVAL, ENOENT, ENOPROTOOPT, IPPROTO_IPV6, IPPROTO_TCP,
     IPV6_V6ONLY, MSG_NOSIGNAL, MSG_PEEK, O_NONBLOCK, SO_KEEPALIVE, SO_LINGER, SO_REUSEADDR,
-    SO_REUSEPORT, SOCK_DGRAM, SOCK_STREAM, SOL_SOCKET, TCP_KEEPCNT, TCP_KEEPIDLE, TCP_KEEPINTVL,
-    error_name,
+    SO_REUSEPORT, SOCK_STREAM, SOL_SOCKET, TCP_KEEPCNT, TCP_KEEPIDLE, TCP_KEEPINTVL, error_name,
 };
-use crate::calls::{Caller, Outcome, Stop, fail, unsupported};
+use crate::calls::{Caller, Outcome, Stop, fail};
 use crate::kernel::{INTERNET, Kernel};
 use crate::memory::{integers, number};
 use crate::net::socket::Address;
@@ -38,7 +36,7 @@ const OPTIONS: [(&str, u32, u32); 13] = [
 ];
 
 /// One call of a process.
-struct SocketCall<'a> {
+struct Execution<'a> {
     kernel: &'a mut Kernel,
     pid: u32,
     memory: CallMemory<'a>,
@@ -48,18 +46,17 @@ struct SocketCall<'a> {
 }
 
 impl ShimKernel {
-    /// Makes a call on sockets. `words` are its name and its arguments. If it is malformed, the
-    /// machine halts.
-    pub fn call_socket(&mut self, pid: u32, words: &[&str], payload: &[u8]) -> ShimResponse {
+    /// Makes a call on sockets.
+    pub fn call_socket(&mut self, pid: u32, call: SocketCall<'_>, payload: &[u8]) -> ShimResponse {
         let memory = CallMemory::new(payload);
-        let mut call =
-            SocketCall { kernel: &mut self.kernel, pid, memory, payload, last_call: None };
-        let outcome = call.run(words);
-        let (received, last_call) = (call.memory.received, call.last_call);
+        let mut execution =
+            Execution { kernel: &mut self.kernel, pid, memory, payload, last_call: None };
+        let outcome = execution.run(call);
+        let (received, last_call) = (execution.memory.received, execution.last_call);
 
         // Reading and writing change the readiness of a socket without a notification.
-        if let Some(Ok(fd)) = words.get(1).map(|word| parse_socket(word)) {
-            let fd = fd as u32;
+        if let SocketCall::On(socket, _) = call {
+            let fd = to_descriptor(socket);
             let file = self.kernel.processes[&pid].descriptors.get(&fd).map(|entry| entry.file);
             let events = file.map(|file| self.kernel.readiness(file, pid));
             let process = self.process(pid);
@@ -85,8 +82,8 @@ impl ShimKernel {
 
     /// Returns the local and the remote address of a socket, if it is a TCP connection.
     #[must_use]
-    pub fn stream_addresses(&self, pid: u32, socket: &str) -> Option<[SocketAddrV4; 2]> {
-        let fd = parse_socket(socket).ok()? as u32;
+    pub fn stream_addresses(&self, pid: u32, socket: u32) -> Option<[SocketAddrV4; 2]> {
+        let fd = to_descriptor(socket);
         let file = self.kernel.processes.get(&pid)?.descriptors.get(&fd)?.file;
         let file = self.kernel.files.open.get(&file)?;
         let is_stream = matches!(file.object, crate::descriptors::Object::Stream(_));
@@ -94,58 +91,58 @@ impl ShimKernel {
     }
 }
 
-impl SocketCall<'_> {
+impl Execution<'_> {
     /// Returns the values of the response.
-    fn run(&mut self, words: &[&str]) -> Outcome<String> {
-        match *words {
-            ["socket", family, kind] => {
-                let family = if family == "6" { AF_INET6 } else { AF_INET };
-                let kind = if kind == "stream" { SOCK_STREAM } else { SOCK_DGRAM };
+    fn run(&mut self, call: SocketCall<'_>) -> Outcome<String> {
+        match call {
+            SocketCall::Create { family, kind } => {
                 let flags = u64::from(kind) | O_NONBLOCK;
                 self.call(Call::Socket, &[family.into(), flags]).map(format_socket)
             }
-            ["pair"] => {
+            SocketCall::Pair => {
                 let flags = u64::from(SOCK_STREAM) | O_NONBLOCK;
                 self.call(Call::Socketpair, &[AF_UNIX.into(), flags, 0, ARGUMENT])?;
                 let fds = self.memory.argument();
                 let [first, second] = [&fds[..4], &fds[4..8]].map(number).map(format_socket);
                 Ok(format!("{first} {second}"))
             }
-            ["resolve"] => self.resolve(),
-            [name, socket, ref rest @ ..] => self.run_on_socket(name, parse_socket(socket)?, rest),
-            _ => malformed(),
+            SocketCall::Resolve => self.resolve(),
+            SocketCall::On(socket, operation) => {
+                self.run_on_socket(to_descriptor(socket).into(), operation)
+            }
         }
     }
 
-    fn run_on_socket(&mut self, name: &str, fd: u64, arguments: &[&str]) -> Outcome<String> {
+    fn run_on_socket(&mut self, fd: u64, operation: SocketOperation<'_>) -> Outcome<String> {
         let sent = self.payload.len() as u64;
-        let (call, args): (Call, &[u64]) = match (name, arguments) {
-            ("bind", [ip, port]) => (Call::Bind, &[fd, ARGUMENT, self.store_address(ip, port)?]),
-            ("connect", [ip, port]) => {
+        let (call, args): (Call, &[u64]) = match operation {
+            SocketOperation::Bind(ip, port) => {
+                (Call::Bind, &[fd, ARGUMENT, self.store_address(ip, port)?])
+            }
+            SocketOperation::Connect(ip, port) => {
                 (Call::Connect, &[fd, ARGUMENT, self.store_address(ip, port)?])
             }
-            ("listen", [backlog]) => (Call::Listen, &[fd, parse::<i64>(backlog)? as u64]),
-            ("accept", []) => (Call::Accept4, &[fd, ARGUMENT, LENGTH, O_NONBLOCK]),
-            ("name", []) => (Call::Getsockname, &[fd, ARGUMENT, LENGTH]),
-            ("peer", []) => (Call::Getpeername, &[fd, ARGUMENT, LENGTH]),
-            ("send", []) => (Call::Sendto, &[fd, DATA, sent, MSG_NOSIGNAL]),
-            ("send", [ip, port]) => {
+            SocketOperation::Listen(backlog) => (Call::Listen, &[fd, backlog as u64]),
+            SocketOperation::Accept => (Call::Accept4, &[fd, ARGUMENT, LENGTH, O_NONBLOCK]),
+            SocketOperation::LocalAddress => (Call::Getsockname, &[fd, ARGUMENT, LENGTH]),
+            SocketOperation::PeerAddress => (Call::Getpeername, &[fd, ARGUMENT, LENGTH]),
+            SocketOperation::Send => (Call::Sendto, &[fd, DATA, sent, MSG_NOSIGNAL]),
+            SocketOperation::SendTo(ip, port) => {
                 let length = self.store_address(ip, port)?;
                 (Call::Sendto, &[fd, DATA, sent, MSG_NOSIGNAL, ARGUMENT, length])
             }
-            ("receive", [limit, peeks]) => {
-                let flags = if *peeks == "1" { MSG_PEEK } else { 0 };
-                (Call::Recvfrom, &[fd, DATA, parse(limit)?, flags, ARGUMENT, LENGTH])
+            SocketOperation::Receive { limit, is_peek } => {
+                let flags = if is_peek { MSG_PEEK } else { 0 };
+                (Call::Recvfrom, &[fd, DATA, limit, flags, ARGUMENT, LENGTH])
             }
-            ("shutdown", [how]) => {
-                let how = ["read", "write", "both"].iter().position(|known| known == how);
+            SocketOperation::Shutdown(how) => {
+                let how = ["read", "write", "both"].iter().position(|known| *known == how);
                 (Call::Shutdown, &[fd, how.ok_or(EINVAL)? as u64])
             }
-            ("dup", []) => (Call::Dup, &[fd]),
-            ("close", []) => (Call::Close, &[fd]),
-            ("set", [option, value]) => return self.set_option(fd, option, parse(value)?),
-            ("get", [option]) => return self.get_option(fd, option),
-            _ => return malformed(),
+            SocketOperation::Duplicate => (Call::Dup, &[fd]),
+            SocketOperation::Close => (Call::Close, &[fd]),
+            SocketOperation::SetOption(option, value) => return self.set_option(fd, option, value),
+            SocketOperation::GetOption(option) => return self.get_option(fd, option),
         };
 
         let result = self.call(call, args)?;
@@ -249,14 +246,6 @@ fn format_socket(fd: u64) -> String {
     (u64::from(FIRST_SOCKET) + fd).to_string()
 }
 
-fn parse_socket(word: &str) -> Outcome {
-    Ok(parse::<u32>(word)?.wrapping_sub(FIRST_SOCKET).into())
-}
-
-fn parse<T: FromStr>(word: &str) -> Outcome<T> {
-    word.parse().or_else(|_| malformed())
-}
-
-fn malformed<T>() -> Outcome<T> {
-    unsupported("wrote to its standard input")
+const fn to_descriptor(socket: u32) -> u32 {
+    socket.wrapping_sub(FIRST_SOCKET)
 }

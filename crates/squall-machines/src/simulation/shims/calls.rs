@@ -1,28 +1,23 @@
 //! Answers a shim's calls. Those on sockets go to the model of Linux.
 
-use std::ffi::OsStr;
 use std::os::unix::ffi::OsStrExt;
-use std::path::Path;
-use std::str::FromStr;
 
-use squall_kernel::{DataChange, ShimResponse};
+use squall_kernel::{DataChange, PlannedChange, ShimResponse};
 
 use super::data_dir::Change;
+use super::decoding::{Call, FileCall};
 use super::paths::Place;
-use super::process::{Call, MALFORMED};
+use super::process::MALFORMED;
 use super::{Pending, ShimMachine};
 
 impl ShimMachine {
     /// # Errors
     /// Describes why the machine cannot continue.
-    pub(super) fn answer(&mut self, pid: u32, call: &Call) -> Result<Pending, String> {
-        let words: Vec<&str> = call.line.split(' ').collect();
-        let payload = &call.payload[..];
+    pub(super) fn answer(&mut self, pid: u32, call: Call<'_>) -> Result<Pending, String> {
         let program = self.programs.get_mut(&pid).expect("the program is running");
 
-        let response = match words[..] {
-            ["start", real_pid] => {
-                let real_pid = parse(real_pid)?;
+        let response = match call {
+            Call::Start { real_pid } => {
                 program.process.as_mut().expect("it has called").set_program(real_pid);
                 program.has_threads = false;
                 self.kernel.restart_process(pid);
@@ -30,56 +25,61 @@ impl ShimMachine {
                 self.data.scan()?;
                 return Ok(Pending::Time { has_seed: true, payload: self.name.clone().into() });
             }
-            ["wait", wake, has_read_wall_clock] => {
+            Call::Wait { wake_us, has_read_wall_clock } => {
+                program.process.as_mut().expect("it has called").end_startup();
                 program.futile_reads.count_progress();
-                let wake_us = u64::try_from(parse::<i128>(wake)?).ok();
-                self.kernel.wait(pid, wake_us, has_read_wall_clock == "1");
+                self.kernel.wait(pid, wake_us, has_read_wall_clock);
                 return Ok(Pending::Time { has_seed: true, payload: Vec::new() });
             }
-            ["clock"] => return Ok(Pending::Time { has_seed: false, payload: Vec::new() }),
-            ["threads"] => {
+            Call::Clock => return Ok(Pending::Time { has_seed: false, payload: Vec::new() }),
+            Call::Threads => {
                 program.has_threads = true;
                 ShimResponse::default()
             }
-            ["escape"] => return Err(String::from_utf8_lossy(payload).into_owned()),
-            ["build"] => {
-                let binary = self.launcher.build(as_path(payload))?;
+            Call::Escape(action) => return Err(String::from_utf8_lossy(action).into_owned()),
+            Call::Build(path) => {
+                let binary = self.launcher.build(path)?;
                 ShimResponse::with_payload([binary.as_os_str().as_bytes(), b"\n"].concat())
             }
-            ["change" | "changed" | "renamed" | "write" | "written" | "sync", ..] => {
-                self.answer_on_files(&words, payload)?
+            Call::Record => unreachable!("the caller passes events on without a response"),
+            Call::File(call) => self.answer_on_files(call)?,
+            Call::Socket(call, payload) => self.kernel.call_socket(pid, call, payload),
+            Call::Unknown => {
+                self.kernel.halt(MALFORMED.to_owned());
+                ShimResponse::default()
             }
-            _ => self.kernel.call_socket(pid, &words, payload),
         };
 
         let program = self.programs.get_mut(&pid).expect("the program is running");
-        program.futile_reads.count_call(words[0], &response);
+        program.futile_reads.count_call(call, &response);
         Ok(Pending::Ready(response))
     }
 
-    fn answer_on_files(&mut self, words: &[&str], payload: &[u8]) -> Result<ShimResponse, String> {
-        match *words {
-            ["change"] => match self.paths.locate(as_path(payload)) {
+    fn answer_on_files(&mut self, call: FileCall<'_>) -> Result<ShimResponse, String> {
+        match call {
+            FileCall::Change(path) => match self.paths.locate(path) {
                 Place::Data(name) => {
-                    let is_new = !self.data.has_name(&name);
-                    return Ok(self.kernel.admit_change(false, is_new, self.has_sent));
+                    let change = if self.data.has_name(&name) {
+                        PlannedChange::ExistingName
+                    } else {
+                        PlannedChange::NewName
+                    };
+                    return Ok(self.kernel.admit_change(change, self.has_sent));
                 }
                 Place::Writable => {}
                 Place::Outside(path) => {
                     return Err(format!("changes {}, outside its data directory", path.display()));
                 }
             },
-            ["changed"] => {
-                if let Place::Data(name) = self.paths.locate(as_path(payload)) {
+            FileCall::Changed(path) => {
+                if let Place::Data(name) = self.paths.locate(path) {
                     let change = self.data.note_entry(&name)?;
                     self.count(change);
                 }
             }
-            ["renamed"] => {
-                let mut places = payload
-                    .split(|byte| *byte == 0)
-                    .map(|path| self.paths.locate(as_path(path)).into_data_name());
-                let (from, to) = (places.next().flatten(), places.next().flatten());
+            FileCall::Renamed { from, to } => {
+                let from = self.paths.locate(from).into_data_name();
+                let to = to.and_then(|path| self.paths.locate(path).into_data_name());
                 // Its syncs were not followed. In a container, the rename would fail with `EXDEV`.
                 if from.is_none() && to.is_some() {
                     return Err("renames a file from $TMPDIR into its data directory".to_owned());
@@ -87,19 +87,17 @@ impl ShimMachine {
                 let change = self.data.note_rename(from.as_deref(), to.as_deref())?;
                 self.count(change);
             }
-            ["write", inode] if self.data.has_inode(parse(inode)?) => {
-                return Ok(self.kernel.admit_change(true, true, self.has_sent));
+            // Only the data directory can be full or broken.
+            FileCall::Write { inode } if self.data.has_inode(inode) => {
+                return Ok(self.kernel.admit_change(PlannedChange::Write, self.has_sent));
             }
-            ["write", _] => {}
-            ["written", inode, count, offset, is_durable] => {
-                let inode = parse(inode)?;
-                let (count, offset) = (parse(count)?, u64::try_from(parse::<i64>(offset)?).ok());
+            FileCall::Write { .. } => {}
+            FileCall::Written { inode, count, offset, is_durable } => {
                 let change = self.data.describe_write(inode, count);
                 let is_interrupted = self.count(change);
-                self.data.note_write(inode, count, offset, is_durable == "1" && !is_interrupted)?;
+                self.data.note_write(inode, count, offset, is_durable && !is_interrupted)?;
             }
-            ["sync", inode, is_repeated] => return self.sync(parse(inode)?, is_repeated == "1"),
-            _ => return Err(MALFORMED.to_owned()),
+            FileCall::Sync { inode, is_repeated } => return self.sync(inode, is_repeated),
         }
         Ok(ShimResponse::default())
     }
@@ -131,12 +129,4 @@ impl ShimMachine {
         };
         change.is_some_and(count)
     }
-}
-
-fn as_path(bytes: &[u8]) -> &Path {
-    Path::new(OsStr::from_bytes(bytes))
-}
-
-fn parse<T: FromStr>(word: &str) -> Result<T, String> {
-    word.parse().map_err(|_| MALFORMED.to_owned())
 }

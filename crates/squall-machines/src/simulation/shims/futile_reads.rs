@@ -1,6 +1,8 @@
 //! Detects a program that reads from a socket in an endless loop.
 
-use squall_kernel::ShimResponse;
+use squall_kernel::{ShimResponse, SocketCall, SocketOperation};
+
+use super::decoding::Call;
 
 /// A program whose count exceeds this is in an endless loop.
 const COUNT_MAX: u32 = 20_000;
@@ -18,8 +20,10 @@ pub(super) struct FutileReads {
 }
 
 impl FutileReads {
-    pub(super) fn count_call(&mut self, name: &str, response: &ShimResponse) {
-        if name == "receive" && response.payload.is_empty() {
+    pub(super) fn count_call(&mut self, call: Call<'_>, response: &ShimResponse) {
+        if let Call::Socket(SocketCall::On(_, SocketOperation::Receive { .. }), _) = call
+            && response.payload.is_empty()
+        {
             self.consecutive += 1;
             self.past_end += u32::from(response.error.is_none());
         } else {

@@ -11,6 +11,7 @@
 
 mod calls;
 mod data_dir;
+mod decoding;
 mod futile_reads;
 mod observer;
 mod paths;
@@ -27,6 +28,7 @@ use squall_history::observations::{ObservationLog, ProcessEvent};
 use squall_kernel::{Command, Config, Frame, Segment, ShimKernel, ShimResponse, TURN_NS, Turn};
 
 use self::data_dir::DataDir;
+use self::decoding::Call;
 use self::futile_reads::FutileReads;
 use self::observer::Observer;
 use self::paths::Paths;
@@ -240,28 +242,30 @@ impl ShimMachine {
                 self.frames.push(Frame::Log { command: program.command, bytes });
             }
 
-            match event? {
-                // It has no response, and the model does not notice it.
-                Event::Call(call) if call.line == "record" => {
-                    self.observe(pid, ProcessEvent::Recorded(call.payload));
+            let raw = match event? {
+                Event::Call(raw) => raw,
+                Event::Exit(status) => {
+                    self.end_program(pid, status);
+                    return Ok(());
                 }
-                Event::Call(_) if program.futile_reads.is_endless() => {
+                Event::Hang => return self.hang(pid, "computes for seconds without waiting"),
+            };
+
+            match Call::decode(&raw)? {
+                // It has no response, and the model does not notice it.
+                Call::Record => self.observe(pid, ProcessEvent::Recorded(raw.payload)),
+                _ if program.futile_reads.is_endless() => {
                     return self.hang(pid, "keeps reading from a socket that has no more data");
                 }
-                Event::Call(call) => {
-                    let pending = self.answer(pid, &call)?;
-                    self.observe_call(pid, &call, &pending);
+                call => {
+                    let pending = self.answer(pid, call)?;
+                    self.observe_call(pid, call, &pending);
                     self.programs.entry(pid).and_modify(|program| program.pending = Some(pending));
                     self.collect_frames();
                     if !self.kernel.complete_call(pid) {
                         return Ok(());
                     }
                 }
-                Event::Exit(status) => {
-                    self.end_program(pid, status);
-                    return Ok(());
-                }
-                Event::Hang => return self.hang(pid, "computes for seconds without waiting"),
             }
         }
     }

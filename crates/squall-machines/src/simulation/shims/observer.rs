@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use squall_history::observations::{Observation, ObservationLog, ProcessEvent};
-use squall_kernel::ShimResponse;
+use squall_kernel::{ShimResponse, SocketCall, SocketOperation};
 
-use super::process::Call;
+use super::decoding::{Call, FileCall};
 use super::{Pending, ShimMachine};
 
 pub(super) struct Observer {
@@ -31,25 +31,22 @@ impl ShimMachine {
     }
 
     /// Logs the effect of a call that has just been answered.
-    pub(super) fn observe_call(&mut self, pid: u32, call: &Call, answer: &Pending) {
+    pub(super) fn observe_call(&mut self, pid: u32, call: Call<'_>, answer: &Pending) {
         let Some(observer) = &self.observer else { return };
-        let words: Vec<&str> = call.line.split(' ').collect();
         let written = self.data.take_last_write();
 
-        let event = match (&words[..], answer) {
-            (["start", ..], _) => {
+        let event = match (call, answer) {
+            (Call::Start { .. }, _) => {
                 Some(ProcessEvent::Started(observer.data_dir.to_string_lossy().into_owned()))
             }
-            (["wait", ..], _) => Some(ProcessEvent::Waiting),
-            (["written", ..], _) => written.map(|(name, bytes)| {
+            (Call::Wait { .. }, _) => Some(ProcessEvent::Waiting),
+            (Call::File(FileCall::Written { .. }), _) => written.map(|(name, bytes)| {
                 ProcessEvent::Written(name.to_string_lossy().into_owned(), bytes)
             }),
-            ([name, socket, arguments @ ..], Pending::Ready(response)) => {
-                // Bytes that a program only peeks at are read again.
-                let is_peek = *name == "receive" && arguments.last() == Some(&"1");
-                let event = self.describe_socket_call(pid, name, socket, &call.payload, response);
-                event.filter(|_| !is_peek)
-            }
+            (
+                Call::Socket(SocketCall::On(socket, operation), payload),
+                Pending::Ready(response),
+            ) => self.describe_socket_call(pid, socket, operation, payload, response),
             _ => None,
         };
         if let Some(event) = event {
@@ -60,31 +57,37 @@ impl ShimMachine {
     fn describe_socket_call(
         &self,
         pid: u32,
-        name: &str,
-        socket: &str,
+        socket: u32,
+        operation: SocketOperation<'_>,
         payload: &[u8],
         response: &ShimResponse,
     ) -> Option<ProcessEvent> {
-        let number = socket.parse().ok()?;
         let first_value = response.values.split(' ').next()?;
 
-        Some(match (name, response.error) {
-            ("listen", None) => ProcessEvent::Listening,
-            ("connect", None | Some("EINPROGRESS")) => {
+        Some(match (operation, response.error) {
+            (SocketOperation::Listen(_), None) => ProcessEvent::Listening,
+            (SocketOperation::Connect(..), None | Some("EINPROGRESS")) => {
                 let [local, peer] = self.kernel.stream_addresses(pid, socket)?;
-                ProcessEvent::Dialed(number, local.into(), peer.into())
+                ProcessEvent::Dialed(socket, local.into(), peer.into())
             }
-            ("accept", None) => {
-                let [local, peer] = self.kernel.stream_addresses(pid, first_value)?;
-                ProcessEvent::Accepted(first_value.parse().ok()?, local.into(), peer.into())
+            (SocketOperation::Accept, None) => {
+                let accepted = first_value.parse().ok()?;
+                let [local, peer] = self.kernel.stream_addresses(pid, accepted)?;
+                ProcessEvent::Accepted(accepted, local.into(), peer.into())
             }
-            ("receive", None) => ProcessEvent::Received(number, response.payload.clone()),
-            ("receive", Some("ECONNRESET")) => ProcessEvent::Received(number, Vec::new()),
-            ("send", None) => {
+            // Bytes that a program only peeks at are read again.
+            (SocketOperation::Receive { is_peek: true, .. }, _) => return None,
+            (SocketOperation::Receive { .. }, None) => {
+                ProcessEvent::Received(socket, response.payload.clone())
+            }
+            (SocketOperation::Receive { .. }, Some("ECONNRESET")) => {
+                ProcessEvent::Received(socket, Vec::new())
+            }
+            (SocketOperation::Send | SocketOperation::SendTo(..), None) => {
                 let count = first_value.parse().ok().filter(|count| *count > 0)?;
-                ProcessEvent::Sent(number, payload.get(..count)?.to_vec())
+                ProcessEvent::Sent(socket, payload.get(..count)?.to_vec())
             }
-            ("close", None) => ProcessEvent::Closed(number),
+            (SocketOperation::Close, None) => ProcessEvent::Closed(socket),
             _ => return None,
         })
     }

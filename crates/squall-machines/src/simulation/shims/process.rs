@@ -56,14 +56,14 @@ pub(super) struct Process {
     is_starting: bool,
 }
 
-pub(super) struct Call {
+pub(super) struct RawCall {
     /// The name and the arguments.
     pub(super) line: String,
     pub(super) payload: Vec<u8>,
 }
 
 pub(super) enum Event {
-    Call(Call),
+    Call(RawCall),
     /// The command has ended, with a status as from `waitpid`.
     Exit(u32),
     /// The program computes without making a call.
@@ -131,7 +131,6 @@ impl Process {
         let mut watch = None;
         loop {
             if let Some(call) = self.take_call()? {
-                self.is_starting &= !call.line.starts_with("wait ");
                 return Ok(Event::Call(call));
             }
 
@@ -145,6 +144,11 @@ impl Process {
                 Err(_) => {}
             }
         }
+    }
+
+    /// Notes that the program has waited, which ends the time that a start may take.
+    pub(super) const fn end_startup(&mut self) {
+        self.is_starting = false;
     }
 
     /// Returns the output since the previous call.
@@ -165,7 +169,7 @@ impl Process {
         bytes
     }
 
-    fn take_call(&mut self) -> Result<Option<Call>, &'static str> {
+    fn take_call(&mut self) -> Result<Option<RawCall>, &'static str> {
         let input = &self.input[..self.filled];
         let Some(end) = input.iter().take(LINE_BYTES_MAX).position(|byte| *byte == b'\n') else {
             return if input.len() < LINE_BYTES_MAX { Ok(None) } else { Err(MALFORMED) };
@@ -176,7 +180,7 @@ impl Process {
         let call_end = end + 1 + length.ok_or(MALFORMED)?;
         let Some(payload) = input.get(end + 1..call_end) else { return Ok(None) };
 
-        let call = Call { line: line.to_owned(), payload: payload.to_vec() };
+        let call = RawCall { line: line.to_owned(), payload: payload.to_vec() };
         self.input.copy_within(call_end..self.filled, 0);
         self.filled -= call_end;
         Ok(Some(call))
