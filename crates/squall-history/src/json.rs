@@ -17,7 +17,6 @@ use serde::de::{DeserializeSeed, Deserializer, MapAccess, SeqAccess, Visitor};
 use serde_json::value::RawValue;
 use squall_collections::{SortedSet, sort};
 
-use crate::lines::strip_bom;
 use crate::lookalikes::diagnose_json_mistake;
 use crate::problem::ParseError;
 use crate::value::Value;
@@ -443,19 +442,18 @@ impl<'a> JsonFragment<'a> {
     /// Wraps the whole input, to be parsed piece by piece.
     pub(crate) fn from_input(text: &'a [u8]) -> Result<Self, ParseError> {
         let input = decode_utf8(text)?;
-        let json = decode_utf8(strip_bom(text))?;
-        let raw = serde_json::from_str(json).map_err(|error| locate_error(input, json, &error))?;
+        let raw =
+            serde_json::from_str(input).map_err(|error| locate_error(input, input, &error))?;
         Ok(Self { input, raw, depth: 0 })
     }
 
     /// Splits the input into whitespace-separated JSON values.
     pub(crate) fn split_values(text: &'a [u8]) -> Result<Vec<Self>, ParseError> {
         let input = decode_utf8(text)?;
-        let json = decode_utf8(strip_bom(text))?;
-        let parts = serde_json::Deserializer::from_str(json).into_iter::<&RawValue>();
+        let parts = serde_json::Deserializer::from_str(input).into_iter::<&RawValue>();
         let raw = |raw: Result<_, _>| match raw {
             Ok(raw) => Ok(Self { input, raw, depth: 0 }),
-            Err(error) => Err(locate_error(input, json, &error)),
+            Err(error) => Err(locate_error(input, input, &error)),
         };
         parts.map(raw).collect()
     }

@@ -86,7 +86,7 @@ pub(crate) struct LineCounter<'t> {
 
 impl<'t> LineCounter<'t> {
     pub(crate) fn new(text: &'t [u8]) -> Self {
-        Self { text, offset: 0, line: 1, line_start: text.len() - strip_bom(text).len() }
+        Self { text, offset: 0, line: 1, line_start: 0 }
     }
 
     /// Returns the line and column of `offset`, which must not precede the previous offset.
@@ -101,12 +101,10 @@ impl<'t> LineCounter<'t> {
     }
 }
 
-/// The UTF-8 byte-order mark, which some editors write at the start of a file.
-const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
-
-/// Strips a leading byte-order mark.
-pub(crate) fn strip_bom(text: &[u8]) -> &[u8] {
-    text.strip_prefix(BYTE_ORDER_MARK).unwrap_or(text)
+/// Strips a byte order mark from a line. The caller has removed the one at the start of the file,
+/// but files that were concatenated have further ones.
+pub(crate) fn strip_bom(line: &[u8]) -> &[u8] {
+    line.strip_prefix("\u{feff}".as_bytes()).unwrap_or(line)
 }
 
 /// An unparsed line of input.
@@ -129,7 +127,7 @@ pub(crate) fn is_comment(line: &[u8]) -> bool {
 /// Skips leading blank lines and comments. A `#` that may start an EDN form is not treated as a
 /// comment.
 pub(crate) fn skip_comments(text: &[u8]) -> &[u8] {
-    let mut rest = strip_bom(text).trim_ascii_start();
+    let mut rest = text.trim_ascii_start();
     while is_comment(rest) && !may_be_edn(rest) {
         let end = rest.iter().position(|&b| b == b'\n').unwrap_or(rest.len());
         rest = rest[end..].trim_ascii_start();
@@ -152,7 +150,6 @@ pub(crate) fn trim_with_column(line: &[u8]) -> (usize, &[u8]) {
 pub(crate) fn raw_lines(text: &[u8]) -> impl Iterator<Item = RawLine<'_>> {
     let lines = text.split_inclusive(|&b| b == b'\n').zip(1..);
     let lines = lines.map(|(line, number)| match line.strip_suffix(b"\n") {
-        // Concatenated files may have byte-order marks on later lines too.
         Some(text) => RawLine { number, text: strip_bom(text), may_be_cut: false },
         None => RawLine { number, text: strip_bom(line), may_be_cut: number > 1 },
     });

@@ -150,7 +150,12 @@ fn utf_16_files_are_accepted() {
     ];
     let edn = edn.concat();
     let json = [W, W_OK, R, &R_OK.replace(":1}", ":2}"), ""].join("\r\n");
-    for (name, text) in [("history.edn", &edn), ("history.jsonl", &json)] {
+    let array = format!("[{}]", json.trim_end().replace("\r\n", ",\r\n"));
+    for (name, text) in [("history.edn", &edn), ("history.jsonl", &json), ("history.json", &array)]
+    {
+        fs::write(shell.path(name), format!("\u{feff}{text}")).unwrap();
+        shell.run(&format!("check {name}")).assert_code(1).assert_stdout_contains("broken");
+
         for to_bytes in [u16::to_le_bytes, u16::to_be_bytes] {
             let bytes: Vec<u8> =
                 format!("\u{feff}{text}").encode_utf16().flat_map(to_bytes).collect();

@@ -160,8 +160,9 @@ fn add_event(read: &mut ParsedHistory, position: Position, event: Event, raw: &[
 /// event list.
 fn event_column(line: &[u8]) -> Option<usize> {
     let is_before = |b: &u8| b.is_ascii_whitespace() || b",[(".contains(b);
-    let column = strip_bom(line).iter().position(|b| !is_before(b))?;
-    let rest = &strip_bom(line)[column..];
+    let line = strip_bom(line);
+    let column = line.iter().position(|b| !is_before(b))?;
+    let rest = &line[column..];
     let is_tag = rest.starts_with(b"#") && rest.get(1).is_some_and(u8::is_ascii_alphabetic);
     (rest.starts_with(b"{") || is_tag).then_some(column)
 }

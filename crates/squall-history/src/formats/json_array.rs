@@ -10,7 +10,7 @@
 use super::dbcop;
 use crate::json::JsonFragment;
 use crate::jsonl::{ParsedHistory, ParsedObjects, is_object};
-use crate::lines::{LineCounter, skip_comments, strip_bom};
+use crate::lines::{LineCounter, skip_comments};
 use crate::problem::{ParseError, Problem, ProblemCode};
 
 /// Returns whether `text` appears to be in this format.
@@ -30,7 +30,7 @@ pub fn matches_format(text: &[u8]) -> bool {
 /// # Errors
 /// Fails on invalid JSON (E01), or on an element that is not an event (E02).
 pub fn read(text: &[u8]) -> Result<ParsedHistory, Problem> {
-    let is_array = strip_bom(text).trim_ascii_start().starts_with(b"[");
+    let is_array = text.trim_ascii_start().starts_with(b"[");
     let parts = if is_array {
         JsonFragment::from_input(text).and_then(|whole| whole.items())
     } else {
@@ -50,7 +50,7 @@ pub fn read(text: &[u8]) -> Result<ParsedHistory, Problem> {
 /// Parses an array with one event per line as JSON lines, ignoring the brackets and commas. Invalid
 /// lines are reported as problems.
 pub(super) fn read_as_json_lines(text: &[u8]) -> Option<ParsedHistory> {
-    let mut lines = strip_bom(text).to_vec();
+    let mut lines = text.to_vec();
     let first = lines.iter_mut().find(|b| !b.is_ascii_whitespace());
     *first.filter(|b| **b == b'[')? = b' ';
     for line in lines.split_mut(|&b| b == b'\n') {

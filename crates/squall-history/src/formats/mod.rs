@@ -3,6 +3,8 @@
 //! Each format is one module and one entry in [`FORMATS`], with a detector and a parser. All
 //! formats produce the same events and values, so checkers need not know where a history came from.
 //! A format's implicit conventions are in its [`FormatConventions`].
+//!
+//! The input is UTF-8 without a byte order mark. `squall check` decodes each file once, beforehand.
 
 pub mod awdit;
 pub mod dbcop;

@@ -8,13 +8,12 @@
 //! They are parsed as ordinary EDN, and each value is paired with its key. A missing key reads as
 //! the empty string, which is every key's initial value.
 
-use crate::lines::strip_bom;
 use crate::value::Value;
 
 /// Returns whether `text` appears to be in this format.
 #[must_use]
 pub fn matches_format(text: &[u8]) -> bool {
-    let text = strip_bom(text).trim_ascii_start();
+    let text = text.trim_ascii_start();
     let line = text.split(|&b| b == b'\n').next().unwrap_or_default();
     // Avoid parsing a vector, which may hold an entire large history on one line.
     if !line.starts_with(b"{") && !line.starts_with(b"#") {

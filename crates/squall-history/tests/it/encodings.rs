@@ -13,7 +13,6 @@ const ENCODINGS: &[(&str, EncodeFn)] = &[
     ("as it is", |text| text.into()),
     ("without the last newline", |text| text.trim_end().into()),
     ("with CRLF", |text| text.replace('\n', "\r\n").into()),
-    ("with a mark", |text| format!("\u{feff}{text}").into()),
     ("with empty lines", |text| format!("\n{}\n\n", text.replace('\n', "\n \n")).into()),
 ];
 

@@ -179,15 +179,15 @@ fn read_as(name: &str, text: &[u8]) -> jsonl::ParsedHistory {
     (format.read)(text).unwrap_or_else(|problem| panic!("{name}: {problem}"))
 }
 
-/// Windows files may start with a byte order mark and use CRLF line endings.
+/// Windows files use CRLF line endings.
 #[test]
-fn bom_and_crlf_are_ignored() {
+fn crlf_is_ignored() {
     let json = "[{\"type\":\"invoke\",\"process\":0,\"f\":\"read\"}\n]".to_owned();
     let dbcop =
         "{\"data\":[[{\"events\":[{\"Write\":{\"variable\":0,\"version\":1}}]}]]}\n".to_owned();
     let logs = LOGS.iter().map(|(name, lines)| (*name, lines.join("\n") + "\n"));
     for (name, text) in logs.chain([("json", json), ("dbcop", dbcop)]) {
-        let strange = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+        let strange = text.replace('\n', "\r\n");
         let format = formats::detect(strange.as_bytes()).map(|format| format.name);
         assert_eq!(format, Some(name), "{strange:?}");
         assert_eq!(read_as(name, strange.as_bytes()), read_as(name, text.as_bytes()));

@@ -54,6 +54,7 @@ impl<'a> Scenario<'a> {
             }
             let Some(line) = lines.next().transpose()? else { return Ok(0) };
             let line = String::from_utf8_lossy(&line);
+            // `text_reader` would wait for three bytes, and a typed line may have only two.
             let line = line.trim_start_matches('\u{feff}').trim();
             if is_exit(line) {
                 return Ok(0);

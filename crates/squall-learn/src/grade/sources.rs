@@ -5,6 +5,8 @@ use std::io::{self, Read};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 
+use squall_terminal::files::text_reader;
+
 use super::starter::edited_file_name;
 use crate::course::Lesson;
 use crate::new;
@@ -26,7 +28,6 @@ const EXCLUDED_DIRS: &[&str] = &[
 ];
 /// Maximum size of a submission's sources. A larger one is not graded.
 const SOURCE_BYTES_MAX: u64 = 200 << 20;
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 /// The names of a lesson's library and of other files that only look like the student's program.
 const LIBRARY_STEMS: &[&str] = &["squall", "server", "setup"];
 
@@ -52,8 +53,8 @@ pub(super) fn find_programs(dir: &Path) -> Vec<PathBuf> {
 pub(super) fn is_program_file(path: &Path) -> bool {
     let stem = path.file_stem().and_then(|it| it.to_str()).unwrap_or_default();
     let mut start = Vec::new();
-    File::open(path).and_then(|file| file.take(8).read_to_end(&mut start)).ok();
-    let is_script = start.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&start).starts_with(b"#!");
+    File::open(path).and_then(|file| text_reader(file).take(2).read_to_end(&mut start)).ok();
+    let is_script = start == b"#!";
     let is_helper = stem.starts_with('.')
         || LIBRARY_STEMS.contains(&stem)
         || stem.starts_with("test_")
@@ -92,8 +93,9 @@ pub(super) fn restore_interpreter(program: &Path) -> io::Result<()> {
     if !bytes.starts_with(b"#!") {
         let line =
             format!("#!/usr/bin/env {}\n", if language == "python" { "python3" } else { "node" });
-        let code = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&bytes);
-        fs::write(program, [line.as_bytes(), code].concat())?;
+        let mut script = line.into_bytes();
+        text_reader(bytes.as_slice()).read_to_end(&mut script)?;
+        fs::write(program, script)?;
     }
     fs::set_permissions(program, PermissionsExt::from_mode(0o755))
 }
@@ -122,10 +124,10 @@ fn copy_dir(from: &Path, to: &Path, bytes_left: &mut u64) -> io::Result<()> {
 fn copy_file(from: &Path, to: &Path, bytes_left: &mut u64) -> io::Result<()> {
     spend(bytes_left, from.metadata()?.len())?;
     let bytes = fs::read(from)?;
-    let text = std::str::from_utf8(bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(&bytes)).ok();
+    let text = io::read_to_string(text_reader(bytes.as_slice())).ok();
     let script =
         text.filter(|it| it.starts_with("#!") || to.extension().is_some_and(|it| it == "sh"));
-    match script {
+    match &script {
         Some(script) => {
             let script = script.replace("\r\n", "\n");
             fs::write(to, new::replace_missing_interpreter(to, &script).unwrap_or(script))?;
