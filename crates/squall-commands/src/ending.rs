@@ -6,7 +6,7 @@
 use std::path::Path;
 
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{COLUMNS, Painter, print_report_in_parts, shell_quote};
+use squall_terminal::out::{COLUMNS, Painter, print_report_in_parts, quote_path};
 
 use crate::hunt::{write_command_row, write_row};
 use crate::runs;
@@ -53,9 +53,8 @@ pub(crate) enum RunNaming {
 impl RunNaming {
     /// Returns the argument that selects the run in `dir`, quoted for the shell.
     pub(crate) fn name(self, dir: &Path) -> String {
-        let quote = |path: &Path| shell_quote(&path.to_string_lossy()).into_owned();
         let Some(run) = dir.canonicalize().ok().filter(|_| self == Self::Latest) else {
-            return quote(dir);
+            return quote_path(dir);
         };
         let is_latest_in = |store: &Path| {
             let link = runs::resolve_link_files(&store.join(LATEST));
@@ -67,8 +66,8 @@ impl RunNaming {
 
         // Runs are saved in `STORE/WORKLOAD/TIME`.
         match dir.ancestors().nth(2).filter(|store| !store.as_os_str().is_empty()) {
-            Some(store) if is_latest_in(store) => quote(&store.join(LATEST)),
-            _ => quote(dir),
+            Some(store) if is_latest_in(store) => quote_path(&store.join(LATEST)),
+            _ => quote_path(dir),
         }
     }
 }
@@ -97,7 +96,7 @@ impl Offer {
 
 /// Appends the path of a run, and lists those of `files` that it has.
 pub(crate) fn write_location(dir: &Path, files: &[&str], out: &mut String) {
-    write_command_row("saved in", &shell_quote(&dir.to_string_lossy()), out);
+    write_command_row("saved in", &quote_path(dir), out);
     let files = Vec::from_iter(files.iter().copied().filter(|file| dir.join(file).exists()));
     if !files.is_empty() {
         write_row("files", &files.join(", "), out);

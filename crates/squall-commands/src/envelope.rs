@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use squall_terminal::exit::INTERRUPTED;
-use squall_terminal::out::shell_quote;
+use squall_terminal::out::quote_path;
 use squall_terminal::stop;
 use squall_workbench::RunVerdict;
 
@@ -67,7 +67,7 @@ impl Envelope<'_> {
         for CaseResult { test, reason, report, plan, took } in results {
             let details = match plan {
                 Some(plan) => {
-                    format!("squall replay {}\n\n{report}", shell_quote(&plan.to_string_lossy()))
+                    format!("squall replay {}\n\n{report}", quote_path(&plan))
                 }
                 None => report,
             };

@@ -14,7 +14,7 @@ use squall_workbench::{
 use squall_world::Plan;
 
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{COLUMNS, Painter, format_thousands, shell_quote, write_paragraph};
+use squall_terminal::out::{COLUMNS, Painter, format_thousands, quote_path, write_paragraph};
 use squall_terminal::stop;
 
 /// Name of the file that holds the minimal plan, in the run's directory.
@@ -127,8 +127,7 @@ impl MinimalPlanSummary {
 
     /// Formats the rows with labels of this `width`. A command that does not fit gets its own line.
     pub(crate) fn format_rows(&self, dir: &Path, width: usize, columns_max: usize) -> String {
-        let command =
-            |path: &Path| format!("squall replay {}", shell_quote(&path.to_string_lossy()));
+        let command = |path: &Path| format!("squall replay {}", quote_path(path));
         let mut text = match &self.counts {
             Some(counts) => format_row("needs", width, counts),
             None if self.suggests_shrinking => {

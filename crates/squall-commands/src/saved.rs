@@ -17,7 +17,7 @@ use crate::test::COMMAND_FILE;
 use crate::test::report::{describe_cluster, is_hunted};
 use squall_page::{PollRequest, PollResponse, RunSource, verdict_from_results};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::shell_quote;
+use squall_terminal::out::quote_path;
 use squall_terminal::secrets::mask_json;
 
 /// A saved run, fully loaded into memory.
@@ -115,9 +115,7 @@ fn read_plan(file: &Path) -> Option<Plan> {
 fn repro_command(dir: &Path) -> String {
     let made = fs::read_to_string(dir.join(COMMAND_FILE)).ok();
     let made = made.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
-    made.unwrap_or_else(|| {
-        format!("squall replay {}", shell_quote(&resolve_run_dir(dir).to_string_lossy()))
-    })
+    made.unwrap_or_else(|| format!("squall replay {}", quote_path(&resolve_run_dir(dir))))
 }
 
 /// Resolves a symbolic link such as `latest`, which may later point to a different run.

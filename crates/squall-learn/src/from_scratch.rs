@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use serde::Deserialize;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
+use squall_terminal::out::{print_stdout, quote_path, shell_quote, write_paragraph};
 use squall_workbench::shim::servers::{self, GO_RUNNER_VARIABLE, ServerCommand};
 use squall_workbench::{RunVerdict, shim};
 
@@ -304,7 +304,7 @@ impl ExerciseCommands {
         };
         Ok(match &words[..] {
             _ if !is_plain => {
-                let script = format!("cd {} && {}", shell_quote(&dir.to_string_lossy()), self.run);
+                let script = format!("cd {} && {}", quote_path(dir), self.run);
                 vec!["sh".to_owned(), "-c".to_owned(), script]
             }
             [go, run, source, rest @ ..] if go == "go" && run == "run" => {

@@ -17,7 +17,7 @@ use squall_page::commands::is_exit;
 use squall_page::{self as page, Port, SourceHandle};
 use squall_terminal::browser::describe_page;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{print_stderr, print_stdout, shell_quote};
+use squall_terminal::out::{print_stderr, print_stdout, quote_path, shell_quote};
 use squall_terminal::stop;
 
 /// How long to wait for the members to start listening.
@@ -56,7 +56,7 @@ pub(super) fn run(system: &'static System, args: &RunArgs) -> Result<u8, Failure
     };
     text.push_str(&format!("{leader}\n\n{}", format_members(system, args, &ports)));
     if is_new {
-        let data = shell_quote(&data.display().to_string()).into_owned();
+        let data = quote_path(&data);
         text.push_str(&format!("\nThis is a new, empty cluster: {data} had no data.\n"));
     }
     text.push_str(&workers::format_workers(&workers));
@@ -229,5 +229,5 @@ fn merge_traces(dir: &Path) -> Result<(), Failure> {
         out.flush()
     };
     merged().map_err(|error| Failure::input_output(format!("{}: {error}", whole.display())))?;
-    print_stdout(&format!("The merged trace is in {}", shell_quote(&whole.display().to_string())))
+    print_stdout(&format!("The merged trace is in {}", quote_path(&whole)))
 }

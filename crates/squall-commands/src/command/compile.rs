@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use squall_servers::Status;
 use squall_servers::command::{Ending, TestCommand};
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{StatusLine, print_stderr, shell_quote};
+use squall_terminal::out::{StatusLine, print_stderr, quote_path, shell_quote};
 use squall_terminal::stop;
 use squall_workbench::shim::go_test_variables;
 
@@ -206,7 +206,7 @@ fn prepare_go_build(
     if call.has_flag("coverprofile") {
         print_stderr("squall: -coverprofile has no effect on simulated runs");
         if !call.has_flag("args") {
-            let profile = shell_quote(&dir.join("coverage").to_string_lossy()).into_owned();
+            let profile = quote_path(&dir.join("coverage"));
             build.script = format!("{} -coverprofile={profile}", build.script.trim_end());
         }
     }

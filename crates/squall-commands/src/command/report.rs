@@ -10,7 +10,7 @@ use squall_servers::{Status, TestCounts};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{
     Painter, escape_for_display, format_thousands, pluralize, print_report, print_stdout,
-    shell_quote, write_paragraph,
+    quote_path, write_paragraph,
 };
 use squall_terminal::stop;
 use squall_workbench::command_hunt::{Strategy, TestRun};
@@ -484,7 +484,7 @@ impl Report {
             write_row("removed", &list_names(&self.delivery.removed), out);
         }
         if let Some(backup) = &self.delivery.backup {
-            write_command_row("originals", &shell_quote(&backup.to_string_lossy()), out);
+            write_command_row("originals", &quote_path(backup), out);
         }
         if !self.private_changes.is_empty() {
             let names = list_names(&self.private_changes);

@@ -10,7 +10,7 @@ use squall_history::strip_colors;
 use squall_servers::SdkRecords;
 use squall_servers::command::CommandRun;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{print_stdout, shell_quote};
+use squall_terminal::out::{print_stdout, quote_path};
 use squall_terminal::secrets::{mask, register_command, register_project};
 use squall_workbench::command_hunt::TestRun;
 use squall_workbench::manifest::Additions;
@@ -79,7 +79,7 @@ impl SavedCommand {
         let read_output =
             |dir: &PathBuf| Some((dir.clone(), fs::read(dir.join(OUTPUT_FILE)).ok()?));
         let Some((dir, output)) = location.dir.as_ref().and_then(read_output) else {
-            let path = shell_quote(&location.path.to_string_lossy()).into_owned();
+            let path = quote_path(&location.path);
             return Err(Failure::no_input(format!(
                 "{path} has the plan of a --command, but no run; to make one: squall replay {path}"
             )));

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use serde_json::{Value, json};
 use squall_servers::TestOutput;
-use squall_terminal::out::{escape_for_display, format_thousands, pluralize, shell_quote};
+use squall_terminal::out::{escape_for_display, format_thousands, pluralize, quote_path};
 use squall_workbench::command_hunt::TestRun;
 use squall_workbench::manifest;
 
@@ -133,11 +133,7 @@ impl Suite {
             };
             write_row("failed", &format!("{}, in {share}", escape_for_display(&test.name)), out);
             let path = test.path(dir);
-            write_command_row(
-                "",
-                &format!("squall replay {}", shell_quote(&path.to_string_lossy())),
-                out,
-            );
+            write_command_row("", &format!("squall replay {}", quote_path(&path)), out);
         }
         if self.tests.len() == TESTS_MAX {
             write_row("", &format!("only the first {TESTS_MAX} tests are listed"), out);

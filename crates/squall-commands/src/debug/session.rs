@@ -111,7 +111,7 @@ fn record_run(dir: &Path) -> Result<Debugger, Failure> {
         };
         return Err(Failure::usage(format!(
             "the debugger opens only failed runs of {subject}; try: squall view {}",
-            squall_terminal::out::shell_quote(&dir.to_string_lossy())
+            squall_terminal::out::quote_path(dir)
         )));
     }
 

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use serde_json::{Value, json};
 use squall_history::Kind;
-use squall_terminal::out::{escape_for_display, pluralize, shell_quote};
+use squall_terminal::out::{escape_for_display, pluralize, quote_path, shell_quote};
 use squall_terminal::secrets;
 use squall_workbench::CheckedRun;
 use squall_workbench::server_hunt::OneAtATime;
@@ -108,7 +108,7 @@ impl FailedTrial {
             write_row("hint", FORBIDDEN_HINT, out);
             write_command_row("help", "squall help web-applications logins", out);
         }
-        write_command_row("saved", &shell_quote(&self.dir.to_string_lossy()), out);
+        write_command_row("saved", &quote_path(&self.dir), out);
     }
 
     pub(super) fn to_json(&self) -> Value {

@@ -5,7 +5,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::process::Command;
 
-use squall_terminal::out::shell_quote;
+use squall_terminal::out::{quote_path, shell_quote};
 use squall_workbench::shim::debugging::{self, DebugServer};
 use squall_workbench::shim::{is_python_or_node, may_load_shim};
 use squall_world::{LockedSpawn, ProcessSpec};
@@ -104,7 +104,7 @@ fn for_compiled_program(spec: &ProcessSpec, pid: u32, breakpoints: &[Breakpoint]
 /// system call as a signal.
 fn gdb_arguments_on_layer(program: &Path, pid: u32) -> String {
     let offset = load_offset(program, pid).unwrap_or(0);
-    let symbols = format!("symbol-file -o {offset:#x} {}", shell_quote(&program.to_string_lossy()));
+    let symbols = format!("symbol-file -o {offset:#x} {}", quote_path(program));
     let commands = ["set confirm off", "handle all nostop noprint pass", &symbols];
     let options = commands.map(|command| format!(" -ex {}", shell_quote(command)));
     format!("-p {pid}{}", options.concat())

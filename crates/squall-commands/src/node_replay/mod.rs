@@ -17,7 +17,7 @@ use std::path::Path;
 use serde::Deserialize;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{
-    Painter, escape_for_display, print_stderr, print_stdout, print_verbatim, shell_quote,
+    Painter, escape_for_display, print_stderr, print_stdout, print_verbatim, quote_path,
 };
 use squall_terminal::secrets::{MissingSecrets, restore_in_json};
 use squall_terminal::suggestions::unknown_name_message;
@@ -205,7 +205,7 @@ fn read_input(dir: &Path, node: &str) -> Result<Vec<String>, Failure> {
         Failure::no_input(format!(
             "cannot read {}: {error}; to record the input, copy {} elsewhere and replay the copy",
             path.display(),
-            shell_quote(&plan.to_string_lossy())
+            quote_path(&plan)
         ))
     })?;
 

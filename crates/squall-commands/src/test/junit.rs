@@ -11,7 +11,7 @@ use quick_xml::events::BytesText;
 use squall_history::strip_colors;
 use squall_terminal::exit::Failure;
 use squall_terminal::files::{self, OutputKind};
-use squall_terminal::out::{escape_for_display, print_stderr, shell_quote};
+use squall_terminal::out::{escape_for_display, print_stderr, quote_path};
 use squall_terminal::secrets::mask;
 use squall_terminal::stop;
 use squall_workbench::{CheckedRun, RunVerdict};
@@ -148,7 +148,7 @@ impl JunitReport {
             return;
         }
 
-        let replay = format!("squall replay {}", shell_quote(&dir.to_string_lossy()));
+        let replay = format!("squall replay {}", quote_path(dir));
         let story = story::format(plan, checked, Some(dir));
         for DriverTest { name, driver, excerpt, assertion } in tests {
             if self.cases.iter().any(|case| case.test.as_ref() == Some(&name)) {

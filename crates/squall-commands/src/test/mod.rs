@@ -60,7 +60,7 @@ use crate::platform;
 pub use crate::platform::{create_program_disk, spawn_cleanup_guard};
 pub(crate) use crate::shards::Shard;
 use squall_terminal::exit::{Failure, INTERRUPTED};
-use squall_terminal::out::{Painter, print_stderr, print_stdout, shell_quote};
+use squall_terminal::out::{Painter, print_stderr, print_stdout, quote_path};
 use squall_terminal::stop;
 
 /// File in a run's directory that records the command, so that the run can be reproduced from its
@@ -228,8 +228,7 @@ fn run_seed(
         let naming = if is_only { RunNaming::Latest } else { RunNaming::Path };
         ending::print_slow(&headline, &|| report::format_report(&data, &minimal, naming))?;
     }
-    let repro_instructions =
-        format!("squall replay {}", shell_quote(&run_dir.path.display().to_string()));
+    let repro_instructions = format!("squall replay {}", quote_path(&run_dir.path));
     if let Some(junit) = junit {
         let details = match checked.word {
             RunVerdict::Held => String::new(),

@@ -6,7 +6,7 @@ use std::{env, fs};
 use squall_commands::hunt::{Search, search_for_violation};
 use squall_commands::test::DecidingRun;
 use squall_terminal::exit::{Cause, ENVIRONMENT, Failure};
-use squall_terminal::out::shell_quote;
+use squall_terminal::out::quote_path;
 use squall_terminal::stop;
 use squall_workbench::RunVerdict;
 use squall_workbench::shim::servers::GO_RUNNER_VARIABLE;
@@ -129,7 +129,7 @@ impl Service {
         let text = format!(
             "{GENERATED_HEADER}\nprogram=$1 && shift\n[ \"$program\" != squall ] || exec \
              {} \"$@\"\ncd .. || exit\n{}",
-            shell_quote(&env::current_exe()?.to_string_lossy()),
+            quote_path(&env::current_exe()?),
             self.command
         );
         let path = Path::new(CHECKS_DIR).join(LAUNCHER_FILE);

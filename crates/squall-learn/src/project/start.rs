@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{print_stdout, shell_quote, write_paragraph};
+use squall_terminal::out::{print_stdout, quote_path, write_paragraph};
 
 use super::Language;
 use super::stage::{StageStart, spec_path};
@@ -19,7 +19,7 @@ pub(crate) fn start(lesson: &Lesson, session: Session, args: &StartArgs) -> Resu
     let here = working_dir()?;
     let home = find_course_dir(&here);
     let dir = project_dir(lesson, args.dir.as_deref(), &here);
-    let dir_arg = shell_quote(&relative_path(&dir, &here).to_string_lossy()).into_owned();
+    let dir_arg = quote_path(&relative_path(&dir, &here));
     let language = select_language(lesson, session, args, &dir, &home)?;
     let files = session.starter_files(language.name());
     let is_present = |name: &str| dir.join(name).symlink_metadata().is_ok();

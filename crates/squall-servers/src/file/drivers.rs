@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use squall_config::{Entry, Error};
 use squall_machines::ComposeFile;
-use squall_terminal::out::shell_quote;
+use squall_terminal::out::quote_path;
 use squall_terminal::suggestions::unknown_name_message;
 
 use super::Script;
@@ -149,7 +149,7 @@ fn read_template(entry: &Entry, directory: &Path) -> Result<Vec<Driver>, Error> 
             continue;
         };
         let path = Path::new(".").join(entry.text()?).join(&name);
-        let path = shell_quote(&path.to_string_lossy()).into_owned();
+        let path = quote_path(&path);
         if !dir.join(&name).metadata().is_ok_and(|it| it.permissions().mode() & 0o111 != 0) {
             return Err(entry.error(format!("{name} is not executable; try: chmod +x {path}")));
         }

@@ -8,7 +8,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use crate::exit::Failure;
-use crate::out::shell_quote;
+use crate::out::quote_path;
 
 /// An earlier output is recognized by this many bytes at its start. If its signature comes later,
 /// the file is kept.
@@ -51,7 +51,7 @@ impl OutputKind {
     /// If the file is an input, is not an earlier output, or cannot be written.
     pub fn check(&self, path: &Path, inputs: &[PathBuf]) -> Result<(), Failure> {
         let Self { writer, description, .. } = self;
-        let name = quote(path);
+        let name = quote_path(path);
         let refuse = |what: &str| {
             Err(Failure::usage(format!(
                 "{writer} {name} would overwrite {what}; choose another name"
@@ -62,7 +62,7 @@ impl OutputKind {
         if let Some(input) =
             inputs.iter().find(|input| input.is_file() && super::is_same(input, path))
         {
-            return match quote(input) {
+            return match quote_path(input) {
                 input if input == name => refuse("an input of this command"),
                 input => refuse(&format!("{input}, an input of this command")),
             };
@@ -74,7 +74,9 @@ impl OutputKind {
                 dir.is_dir() && dir.canonicalize().is_ok_and(|dir| file.starts_with(dir))
             };
             return match inputs.iter().find(contains_file) {
-                Some(dir) => refuse(&format!("a file in {}, an input of this command", quote(dir))),
+                Some(dir) => {
+                    refuse(&format!("a file in {}, an input of this command", quote_path(dir)))
+                }
                 None => refuse(&format!("a file that is not {description} from squall")),
             };
         }
@@ -97,7 +99,7 @@ impl OutputKind {
         let Self { writer, description, .. } = self;
         Err(Failure::cannot_create(format!(
             "{writer} would overwrite {}, which is not {description} from squall; rename that file",
-            quote(path)
+            quote_path(path)
         )))
     }
 
@@ -111,8 +113,4 @@ impl OutputKind {
         let read = File::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
         read.is_err() || !(self.is_own)(&String::from_utf8_lossy(&head))
     }
-}
-
-fn quote(path: &Path) -> String {
-    shell_quote(&path.to_string_lossy()).into_owned()
 }

@@ -10,7 +10,7 @@ use std::sync::atomic::AtomicBool;
 use squall_check::text::{TextStyle, format_story_with_advice};
 use squall_check::{Outcome, Verdict};
 use squall_history::Kind;
-use squall_terminal::out::{Painter, escape_for_display, pluralize, shell_quote};
+use squall_terminal::out::{Painter, escape_for_display, pluralize, quote_path};
 use squall_view::EventSequence;
 use squall_world::Plan;
 
@@ -136,7 +136,7 @@ impl fmt::Display for TrialFinding {
         let faults = pluralize(self.fault_count(), "fault");
         let operations = pluralize(self.operation_count(), "operation");
         writeln!(f, "\n{events}  needs      {faults} and {operations}")?;
-        writeln!(f, "  view       squall view {}", shell_quote(&dir.to_string_lossy()))?;
+        writeln!(f, "  view       squall view {}", quote_path(dir))?;
         write!(f, "  keep       copy its plan.json, and pass that to Trial::assert_replay_held")
     }
 }

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use squall_history::wrap_text;
 use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{
-    COLUMNS, Painter, escape_for_display, format_thousands, print_stdout, shell_quote,
+    COLUMNS, Painter, escape_for_display, format_thousands, print_stdout, quote_path,
 };
 use squall_terminal::stop;
 use squall_workbench::{RunVerdict, TWICE_EVERY};
@@ -195,7 +195,7 @@ impl SweepReport<'_> {
                 0 => String::new(),
                 others => format!("  also saved       {others} runs: squall serve lists them\n"),
             };
-            let quoted = shell_quote(&dir.to_string_lossy()).into_owned();
+            let quoted = quote_path(dir);
             text.push_str(&format!("  replay           squall replay {quoted}\n"));
             text.extend(minimal.iter().map(|it| it.format_rows(dir, 16, usize::MAX)));
             let alone = self
