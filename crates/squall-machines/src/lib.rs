@@ -38,7 +38,6 @@ mod driver;
 mod holder;
 mod holder_connection;
 mod http_messages;
-mod images;
 mod links;
 mod machines;
 mod protocol;
@@ -61,13 +60,10 @@ use tokio::io::{AsyncRead, AsyncWrite};
 pub use self::attribution::{Attribution, Owner, ServedRequest};
 pub use self::backend::{Unavailable, check_backend, check_power_loss};
 pub use self::clock::Clock;
-pub use self::compose::{
-    ComposeFile, ComposeStep, Service, SimulatedService, docker_version, published_address,
-};
+pub use self::compose::{ComposeFile, ComposeStep, Service, SimulatedService, published_address};
 pub use self::damage::Damage;
 pub use self::holder::main as holder_main;
 pub use self::http_messages::HttpMessage;
-pub use self::images::ImageSources;
 pub use self::links::{Links, Traffic};
 pub use self::machines::Machines;
 pub use self::protocol::{LaunchSpec, Status};
@@ -78,6 +74,7 @@ pub use self::simulation::{
     Simulation, SimulationConfig, Snapshots, Storm, StormLimit,
 };
 pub use self::source_lines::{SourceLine, UnsupportedRuntime};
+pub use squall_images::{ImageSources, docker_version};
 pub use squall_kernel::{DiskFailure, StallPoint};
 
 /// Maximum number of nodes. Their addresses must fit in one small network.

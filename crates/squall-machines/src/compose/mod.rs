@@ -24,7 +24,6 @@ mod variables;
 mod volumes;
 
 use std::cell::Cell;
-use std::ffi::OsStr;
 use std::fs::{self, File};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
@@ -33,6 +32,7 @@ use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::Arc;
 
+use squall_images::{capture_output, docker_version, run_docker};
 use squall_world::LockedSpawn;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::sync::oneshot;
@@ -42,7 +42,6 @@ use self::bind_mounts::MountCopies;
 pub(crate) use self::bind_mounts::copy_tree;
 use self::container::{Container, ContainerJob};
 pub use self::file::{ComposeFile, Service};
-pub(crate) use self::file::{array_items, object_fields};
 pub use self::simulated::SimulatedService;
 pub(crate) use self::volumes::memory_dir;
 use crate::protocol::HolderRole;
@@ -65,45 +64,11 @@ docker image rm "$project"
 rm -rf "$dir"
 "#;
 
-/// Runs a command, and returns its output or its error message.
-fn capture_output(command: &mut Command) -> Result<String, String> {
-    let program = command.get_program().to_string_lossy().into_owned();
-    // In its own process group, the command gets no Ctrl-C.
-    let output = command.process_group(0).output_locked();
-    let output = output.map_err(|error| format!("cannot run {program}: {error}"))?;
-    if !output.status.success() {
-        return Err(String::from_utf8_lossy(&output.stderr).trim().to_owned());
-    }
-    Ok(String::from_utf8_lossy(&output.stdout).into_owned())
-}
-
-fn run_docker(args: impl IntoIterator<Item = impl AsRef<OsStr>>) -> Result<String, String> {
-    capture_output(Command::new("docker").args(args))
-}
-
 /// Runs a blocking job on another thread.
 async fn run_blocking(
     job: impl FnOnce() -> Result<String, String> + Send + 'static,
 ) -> Result<String, String> {
     spawn_blocking(job).await.map_err(|error| error.to_string())?
-}
-
-/// Returns the version of the Docker engine.
-///
-/// # Errors
-/// Fails if the engine does not respond, or is not on this machine.
-pub fn docker_version() -> Result<String, String> {
-    let endpoint = run_docker(["context", "inspect", "--format", "{{.Endpoints.docker.Host}}"]);
-    let host = std::env::var("DOCKER_HOST").ok().filter(|host| !host.is_empty());
-    let host = host.or(endpoint.ok()).unwrap_or_default();
-    let is_local = ["unix://", "npipe://", "tcp://127.0.0.1:", "tcp://localhost:"];
-    if !host.is_empty() && !is_local.iter().any(|prefix| host.starts_with(prefix)) {
-        return Err(format!("the Docker engine at {} is not on this machine", host.trim()));
-    }
-    let version = run_docker(["version", "--format", "{{.Server.Version}}"]);
-    version
-        .map(|it| it.trim().to_owned())
-        .map_err(|why| why.lines().next().unwrap_or_default().to_owned())
 }
 
 /// Returns the command that runs Compose, after checking that an engine responds.

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
 use serde_json::{Value, json};
+use squall_images::{Image, ImageRequest, ImageSources, resolve_in_root};
 use squall_kernel::{Config, Container, Mount};
 use squall_terminal::out::{escape_for_display, print_stderr};
 
@@ -14,7 +15,6 @@ use super::resolve::scalar_text;
 use super::stop_signal::parse_signal;
 use super::variables::Variables;
 use super::volumes::{self, to_bytes};
-use crate::images::{Image, ImageRequest, ImageSources, resolve_in_root};
 
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 /// The settings that need a real container.

@@ -7,10 +7,10 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use squall_images::resolve_in_root;
 use squall_kernel::{Config, UPPER_DIR};
 
 use super::SourceLine;
-use crate::images::resolve_in_root;
 
 /// The lines of a larger file, and of further files, are shown without their text.
 const SOURCE_BYTES_MAX: u64 = 1 << 20;

@@ -23,7 +23,7 @@ macro_rules! member {
 
 /// The layer of each crate. The systems are on layer 8 and need no entry. Adding an entry
 /// is a design decision: a crate must have a one-sentence purpose, belong to one layer, and have
-/// either two users or a reason to be published.
+/// two users, a reason to be published, or cold code that would otherwise be optimized.
 const LAYERS: &[(&str, u8)] = &[
     ("squall-collections", 0),
     ("squall-node", 0),
@@ -51,6 +51,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("squall-traffic", 5),
     ("squall-debugger", 6),
     ("squall-config", 5),
+    ("squall-images", 5),
     ("squall-machines", 6),
     ("squall-clients", 7),
     ("squall-servers", 9),

@@ -6,13 +6,13 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use squall_images::{Image, resolve_in_root};
 use squall_kernel::{Mount, Volume};
 
 use self::durability::Durability;
 use super::bind_mounts::is_system_path;
 use super::file::{ComposeFile, array_items, object_fields};
 use super::simulated::{SimulatedService, warn_once};
-use crate::images::{Image, resolve_in_root};
 
 #[derive(Clone, PartialEq, Eq)]
 enum Source {

@@ -11,7 +11,6 @@ use serde_json::Value;
 use super::layers::BYTES_MAX;
 use super::zstd::{ZstdReader, is_zstd};
 use super::{invalid, notify};
-use crate::compose::array_items;
 
 /// This computer's architecture, as images name it.
 pub(super) const ARCHITECTURE: &str = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
@@ -203,4 +202,8 @@ fn decompress<'r>(mut reader: impl BufRead + 'r) -> io::Result<Box<dyn Read + 'r
         start if is_zstd(start) => Ok(Box::new(ZstdReader::new(Box::new(reader)))),
         _ => Ok(Box::new(reader)),
     }
+}
+
+fn array_items(value: &Value) -> impl Iterator<Item = &Value> {
+    value.as_array().into_iter().flatten()
 }

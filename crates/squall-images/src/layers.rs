@@ -62,7 +62,10 @@ pub(super) fn hexadecimal(digest: Digest) -> String {
 }
 
 /// Follows all symbolic links and `..` in a path of an image. Returns it relative to `root`.
-pub(crate) fn resolve_in_root(root: &Path, path: &Path) -> io::Result<PathBuf> {
+///
+/// # Errors
+/// Fails if the path is too long, or has too many links.
+pub fn resolve_in_root(root: &Path, path: &Path) -> io::Result<PathBuf> {
     let mut resolved = PathBuf::new();
     let mut rest = path.to_owned();
     'links: for _ in 0..=LINKS_MAX {

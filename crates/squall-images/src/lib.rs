@@ -1,11 +1,14 @@
 //! Container images, unpacked into a cache by their digests.
 //!
+//! **Internal to squall.** `squall-machines` runs Compose services on these images.
+//!
 //! # Invariants
 //!
 //! - A directory of the cache is complete, matches its digest, and never changes.
 //! - Unpacking writes only below the image's root, whatever its entries and links say.
 
 mod archive;
+mod docker;
 mod engine;
 mod layers;
 mod names;
@@ -25,9 +28,10 @@ use squall_terminal::out::{escape_for_display, print_stderr};
 use tempfile::TempDir;
 
 use self::archive::{Archive, Manifest};
+pub use self::docker::{capture_output, docker_version, run_docker};
 use self::engine::Engine;
 use self::layers::Unpacker;
-pub(crate) use self::layers::resolve_in_root;
+pub use self::layers::resolve_in_root;
 use self::names::Match;
 
 const ROOT_DIR: &str = "root";
@@ -50,20 +54,25 @@ pub struct ImageSources {
 }
 
 /// The image that a service asks for.
-pub(crate) struct ImageRequest<'a> {
-    pub(crate) service: &'a str,
+#[derive(Debug)]
+pub struct ImageRequest<'a> {
+    /// The service's name.
+    pub service: &'a str,
     /// Its name, followed by other names that an archive may give it.
-    pub(crate) names: Vec<String>,
+    pub names: Vec<String>,
     /// The service's `build`, or null.
-    pub(crate) build: &'a Value,
+    pub build: &'a Value,
 }
 
+/// An unpacked image.
 #[derive(Clone, Debug)]
-pub(crate) struct Image {
+pub struct Image {
     /// The SHA-256 hash of its configuration, in hexadecimal.
-    pub(crate) digest: String,
-    pub(crate) root: PathBuf,
-    pub(crate) config: Value,
+    pub digest: String,
+    /// The directory with its files.
+    pub root: PathBuf,
+    /// Its configuration, as the OCI specifies it.
+    pub config: Value,
 }
 
 /// An image in an archive that may be the requested one.
@@ -88,7 +97,10 @@ fn notify(text: &str) {
 
 impl ImageSources {
     /// Returns an unpacked image. All runs of this process get the same one.
-    pub(crate) fn find(&self, request: &ImageRequest<'_>) -> io::Result<Image> {
+    ///
+    /// # Errors
+    /// Fails if no source has the image, or if it cannot be unpacked.
+    pub fn find(&self, request: &ImageRequest<'_>) -> io::Result<Image> {
         static FOUND: Mutex<Vec<(String, Image)>> = Mutex::new(Vec::new());
 
         // Services with the same `build` share an image, unless an archive has one for each.
@@ -106,7 +118,10 @@ impl ImageSources {
     }
 
     /// Returns a directory that is always empty, with the permissions of a tmpfs.
-    pub(crate) fn empty_dir(&self) -> io::Result<PathBuf> {
+    ///
+    /// # Errors
+    /// Fails if the cache is not writable.
+    pub fn empty_dir(&self) -> io::Result<PathBuf> {
         let dir = self.cache.join("empty");
         if !dir.is_dir() {
             fs::create_dir_all(&dir)?;

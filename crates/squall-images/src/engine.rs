@@ -8,8 +8,7 @@ use std::process::Command;
 use serde_json::Value;
 use squall_world::LockedSpawn;
 
-use super::{invalid, notify, parse_digest};
-use crate::compose::{docker_version, object_fields};
+use super::{docker_version, invalid, notify, parse_digest};
 
 /// The number of lines that an error quotes from the engine's output.
 const QUOTED_LINES: usize = 12;
@@ -43,7 +42,7 @@ impl Engine {
         let mut command = Command::new(self.0);
         command.args(["build", "--quiet"]);
 
-        for (key, value) in object_fields(build) {
+        for (key, value) in build.as_object().into_iter().flatten() {
             match (key.as_str(), value.as_str()) {
                 ("dockerfile", Some(name)) => command.arg("--file").arg(context.join(name)),
                 ("target" | "network", Some(name)) => command.arg(format!("--{key}={name}")),
@@ -86,7 +85,7 @@ fn read_id(command: &mut Command) -> io::Result<String> {
 fn add_build_arguments<'c>(command: &'c mut Command, arguments: &Value) -> &'c mut Command {
     const OWN_PREFIXES: [&str; 6] = ["BUILD", "CONTAINER", "DOCKER_", "HOME", "LD_", "PATH"];
 
-    for (name, value) in object_fields(arguments) {
+    for (name, value) in arguments.as_object().into_iter().flatten() {
         match value.as_str() {
             Some(value) if OWN_PREFIXES.iter().any(|prefix| name.starts_with(prefix)) => {
                 command.arg(format!("--build-arg={name}={value}"))
