@@ -34,8 +34,9 @@ use squall_config::{Entry, Error};
 use squall_machines::{Machines, Stream};
 use squall_node::{Refusal, code};
 
+pub use self::http::escape::escape_for_url;
 pub use self::http::get as http_get;
-pub use self::http::har::{Draft, draft_from_har};
+pub use self::http::html::{Field, Page};
 pub use self::http::mapping::{
     configure as configure_mapping, configure_for_operations as configure_mapping_for_operations,
     configure_with_browser as configure_mapping_with_browser,
@@ -302,7 +303,8 @@ fn request_type(request: &Value) -> &str {
 }
 
 /// Formats a value as text: a string without quotes, and anything else as JSON.
-fn to_plain_text(value: &Value) -> String {
+#[must_use]
+pub fn to_plain_text(value: &Value) -> String {
     value.as_str().map_or_else(|| value.to_string(), str::to_owned)
 }
 

@@ -23,7 +23,9 @@ pub(super) fn escaper(content_type: &str) -> Escaper {
     }
 }
 
-pub(super) fn escape_for_url(value: &Value) -> String {
+/// Formats a value as a segment of a path, or as a part of a query.
+#[must_use]
+pub fn escape_for_url(value: &Value) -> String {
     let text = to_plain_text(value);
     // As a path segment, these would select another directory.
     let set = if [".", ".."].contains(&&*text) { NON_ALPHANUMERIC } else { URL_ESCAPE_SET };

@@ -7,28 +7,36 @@ const TEXT_BYTES_MAX: usize = 8 << 10;
 /// The elements whose contents a reader does not see.
 const HIDDEN_ELEMENTS: [&[u8]; 3] = [b"script", b"style", b"textarea"];
 
-#[derive(Default)]
-pub(super) struct Page {
+/// A parsed HTML page.
+#[derive(Debug, Default)]
+pub struct Page {
     /// The `action` of each form.
     pub(super) actions: Vec<String>,
-    pub(super) fields: Vec<Field>,
+    /// The controls of all forms.
+    pub fields: Vec<Field>,
     /// The `name` and `content` of each meta tag.
-    pub(super) metas: Vec<(String, String)>,
+    pub metas: Vec<(String, String)>,
     /// The start of the title and the visible text.
     pub(super) text: String,
 }
 
-pub(super) struct Field {
+/// A control of a form.
+#[derive(Debug)]
+pub struct Field {
     /// An index into [`Page::actions`], unless the field is outside all forms.
     pub(super) form: Option<usize>,
-    pub(super) name: String,
-    pub(super) value: String,
+    /// The `name`.
+    pub name: String,
+    /// The `value`.
+    pub value: String,
     /// The `type`, in lower case.
-    pub(super) kind: String,
+    pub kind: String,
 }
 
 impl Page {
-    pub(super) fn parse(html: &str) -> Self {
+    /// Parses a page. Like a browser, it accepts any text.
+    #[must_use]
+    pub fn parse(html: &str) -> Self {
         // Otherwise, markup in the strings of a script would count.
         let mut emitter = DefaultEmitter::default();
         emitter.naively_switch_states(true);

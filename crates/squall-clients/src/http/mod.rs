@@ -2,9 +2,8 @@
 
 mod browser;
 mod error_pages;
-mod escape;
-pub(crate) mod har;
-mod html;
+pub(crate) mod escape;
+pub(crate) mod html;
 pub(crate) mod mapping;
 mod reply;
 mod response;

@@ -71,7 +71,7 @@ fn draft(path: &Path) -> Result<(String, Vec<String>), Failure> {
         return Err(Failure::data(format!("{name}: a HAR file can be at most 256 MiB")));
     }
 
-    let draft = squall_clients::draft_from_har(&String::from_utf8_lossy(&bytes));
+    let draft = squall_har::draft_from_har(&String::from_utf8_lossy(&bytes));
     let draft = draft.map_err(|error| Failure::data(error.in_file(&name)))?;
     Ok((draft.tables, draft.notes))
 }

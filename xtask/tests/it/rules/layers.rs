@@ -54,6 +54,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("squall-images", 5),
     ("squall-machines", 6),
     ("squall-clients", 7),
+    ("squall-har", 9),
     ("squall-servers", 9),
     ("squall-cluster", 6),
     ("squall-workload", 5),

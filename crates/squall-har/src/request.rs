@@ -2,14 +2,13 @@
 
 use percent_encoding::percent_decode_str;
 use serde_json::{Map, Value, json};
+use squall_clients::{escape_for_url, to_plain_text};
 use squall_config::template;
 use squall_terminal::secrets::mask;
 
 use super::recording::{Body, Exchange, Pairs, find};
 use super::secrets::{self, is_csrf_name, is_uuid};
 use super::{Drafter, Table, identifier};
-use crate::http::escape::escape_for_url;
-use crate::to_plain_text;
 
 /// The headers that change what a server returns. Of the others, only tokens are kept.
 const KEPT_HEADERS: [&str; 2] = ["x-requested-with", "hx-request"];

@@ -1,6 +1,7 @@
 //! Finds the values that a user has typed, and that prove an identity or make a payment.
 
 use serde_json::Value;
+use squall_clients::to_plain_text;
 use squall_terminal::secrets::split_name;
 
 use super::recording::{Body, Exchange};
@@ -113,7 +114,7 @@ fn add_json(path: &str, name: &str, json: &Value, fields: &mut Vec<Field>) {
             }
         }
         Value::String(_) | Value::Number(_) => {
-            let value = crate::to_plain_text(json);
+            let value = to_plain_text(json);
             fields.push(Field { path: path.to_owned(), name: name.to_owned(), value });
         }
         Value::Null | Value::Bool(_) => {}

@@ -1,5 +1,7 @@
 //! Drafts the requests of a cluster file from a HAR file, which a browser has recorded.
 //!
+//! **Internal to squall.** `squall new cluster web` uses it.
+//!
 //! No credential, cookie, token, login code or payment detail is copied. Each becomes a placeholder
 //! for the response that had it, or else for an environment variable.
 
@@ -14,6 +16,7 @@ mod writer;
 use std::collections::BTreeSet;
 
 use serde_json::{Map, Value, json};
+use squall_clients::to_plain_text;
 use squall_config::Error;
 
 use self::personal::PersonalValues;
@@ -357,7 +360,7 @@ fn find_new_id(exchange: &Exchange) -> Option<(String, Value, Value)> {
         let pointer = json!(format!("/{}", path.replace('.', "/")));
         let collection = own.iter().rfind(|word| !VERBS.contains(word));
         let collection = (*collection.unwrap_or(&"")).to_owned();
-        return is_new(&crate::to_plain_text(id)).then(|| (collection, id.clone(), pointer));
+        return is_new(&to_plain_text(id)).then(|| (collection, id.clone(), pointer));
     }
 
     let location = find(&exchange.response_headers, "location")?.split(['?', '#']).next()?;

@@ -7,10 +7,9 @@ use std::collections::BTreeSet;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
-use hyper::Uri;
+use http::Uri;
 use serde_json::Value;
-
-use crate::http::html::Page;
+use squall_clients::Page;
 
 const STATIC_EXTENSIONS: [&str; 20] = [
     "avif",
