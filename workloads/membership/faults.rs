@@ -3,7 +3,7 @@
 use squall_collections::SortedSet;
 use squall_history::{Event, Value};
 use squall_workload::CheckerInput;
-use squall_world::faults::{FAULTS, Family};
+use squall_world::faults::{FAULTS, Family, FaultKind};
 
 /// A failure detector must tolerate this much message loss, in parts per million.
 const LOSS_PPM_MAX: u64 = 200_000;
@@ -35,7 +35,7 @@ pub(super) fn relevant_faults<'h>(seen: &CheckerInput<'h>) -> Vec<Fault<'h>> {
         let mut end_ns = [ends.clone().min()?, ends.max()?];
         // The second of a fault's two start events has its targets.
         let targets = event.value.as_list()?;
-        let effect = match FAULTS.iter().find(|kind| kind.ops.0 == event.f)?.family() {
+        let effect = match FAULTS.iter().find(|kind| kind.ops.0 == event.f)?.family {
             Family::Crash => FaultEffect::Kill(node_names(targets).collect()),
             Family::Pause => FaultEffect::Pause(node_names(targets).collect()),
             Family::Loss if is_light_loss(seen, end_ns[1] - event.time) => return None,
@@ -84,16 +84,16 @@ fn parse_blocked_links(blocked: &Value) -> Option<SortedSet<(&str, &str)>> {
 /// The history has no loss rate, so the plan's event is identified by its duration.
 fn is_light_loss(seen: &CheckerInput<'_>, duration_ns: u64) -> bool {
     let events = seen.plan.events.iter();
-    let events = events.filter(|it| it.what == "drop" && it.for_us == duration_ns / 1_000);
-    let rate = events.filter_map(|event| event.words.get("ppm")?.as_u64()).max();
+    let events = events.filter(|it| it.kind == FaultKind::Drop && it.for_us == duration_ns / 1_000);
+    let rate = events.filter_map(|event| event.parameters.get("ppm")?.as_u64()).max();
     rate.is_some_and(|ppm| ppm <= LOSS_PPM_MAX)
 }
 
 /// Returns the longest delay of a duplicate in ns, unless all are short. A late one can make a dead
 /// node appear alive to a node that has restarted.
 fn longest_duplicate_delay(seen: &CheckerInput<'_>) -> Option<u64> {
-    let events = seen.plan.events.iter().filter(|event| event.what == "dup");
-    let longest_us = events.filter_map(|event| event.words.get("by_us")?[1].as_u64()).max();
+    let events = seen.plan.events.iter().filter(|event| event.kind == FaultKind::Dup);
+    let longest_us = events.filter_map(|event| event.parameters.get("by_us")?[1].as_u64()).max();
     longest_us.filter(|us| *us > 1_000_000).map(|us| us.saturating_mul(1_000))
 }
 

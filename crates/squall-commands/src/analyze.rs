@@ -48,10 +48,10 @@ pub fn run(args: &AnalyzeArgs) -> Result<u8, Failure> {
         lines.push_str(&verdict.to_string());
         print_stdout(&lines)?;
     } else {
-        let comparison = format_comparison(checked.word, before.as_deref());
+        let comparison = format_comparison(checked.verdict, before.as_deref());
         report::format_report(&data, &comparison, RunNaming::Latest).print()?;
     }
-    Ok(checked.word.exit_code())
+    Ok(checked.verdict.exit_code())
 }
 
 fn read_plan(dir: &Path, run: &str) -> Result<Plan, Failure> {

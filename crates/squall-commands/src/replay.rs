@@ -75,8 +75,8 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     let (run, compared, why_real) = replay_on_any_clock(args, &mut plan, before, dir.as_deref())?;
     let (checked, wall_time, saved) = continue_if_fixed(run, &compared, &mut plan, &args.store)?;
     let diverged = matches!(compared, ReplayComparison::Diverged { .. });
-    let is_inconclusive = checked.word == RunVerdict::Held && compared.lacks_inputs();
-    let exit = exit_code(checked.word, diverged, is_inconclusive);
+    let is_inconclusive = checked.verdict == RunVerdict::Held && compared.lacks_inputs();
+    let exit = exit_code(checked.verdict, diverged, is_inconclusive);
     let is_changed = compared.has_other_program();
     let dirs = original_dir.zip(saved.as_ref()).filter(|_| is_changed);
     let difference = dirs.and_then(|(old, new)| difference::Comparison::between(&old, &new.path));
@@ -105,7 +105,7 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
             last.extend(["\n", &smallest.to_text()]);
         }
         // Omit the closing line, which could suggest success, if the replay proves nothing.
-        let omitted = if diverged || is_inconclusive { closing_line(checked.word) } else { "" };
+        let omitted = if diverged || is_inconclusive { closing_line(checked.verdict) } else { "" };
         print_replay(&data, &last, omitted)?;
     }
     if let Some(error) = smallest.as_ref().and_then(MinimalPlan::error) {
@@ -135,7 +135,7 @@ fn continue_if_fixed(
     plan: &mut Arc<Plan>,
     store: &str,
 ) -> Result<ReplayedRun, Failure> {
-    let has_failed = matches!(run.0.word, RunVerdict::Broken | RunVerdict::NodeError);
+    let has_failed = matches!(run.0.verdict, RunVerdict::Broken | RunVerdict::NodeError);
     let is_same_program =
         matches!(compared, ReplayComparison::Identical | ReplayComparison::Diverged { .. });
     if has_failed || is_same_program || stop::is_requested() {
@@ -377,7 +377,7 @@ fn replay_and_compare(
     if let (ReplayComparison::Diverged { .. }, Some(dir), Some(before)) = (&compared, dir, before)
         && have_built_in_nodes_changed(plan, &run.0, dir)?
     {
-        let (now, (checked, wall, run_dir)) = (run.0.word.as_str(), run);
+        let (now, (checked, wall, run_dir)) = (run.0.verdict.as_str(), run);
         let saved = (now != before.verdict).then(|| check_saved_run(plan, dir).ok()).flatten();
         return Ok((
             (saved.unwrap_or(checked), wall, run_dir),
@@ -463,7 +463,7 @@ impl ReplayComparison {
     }
 
     fn describe(&self, checked: &CheckedRun) -> String {
-        let (hash, verdict) = (checked.hash, checked.word.as_str());
+        let (hash, verdict) = (checked.hash, checked.verdict.as_str());
         match self {
             Self::NoEarlierRun => "there is no earlier run of this plan to compare with".to_owned(),
             Self::PlanChanged => {
@@ -562,13 +562,13 @@ fn matches_expected_verdict(plan: &Plan, checked: &CheckedRun) -> Option<bool> {
     let is_promise = expect.promise.as_ref().is_none_or(|name| {
         checked.outcome(name).is_some_and(|outcome| outcome.verdict.as_str() == expect.verdict)
     });
-    Some(expect.verdict == checked.word.as_str() && is_promise)
+    Some(expect.verdict == checked.verdict.as_str() && is_promise)
 }
 
 /// Formats the comparison for the report.
 fn comparison_text(plan: &Plan, checked: &CheckedRun, compared: &ReplayComparison) -> String {
     let paint = Painter::stdout();
-    let verdict = checked.word.as_str();
+    let verdict = checked.verdict.as_str();
     let mark = match compared {
         ReplayComparison::Identical => paint.success("✓"),
         ReplayComparison::Diverged { .. } => paint.failure("✗"),
@@ -598,7 +598,7 @@ fn comparison_text(plan: &Plan, checked: &CheckedRun, compared: &ReplayCompariso
     match format_expectation(plan, checked) {
         Some(result) if is_first_run => result,
         Some(result) => result + &comparison,
-        None if is_first_run && checked.word == RunVerdict::Held => {
+        None if is_first_run && checked.verdict == RunVerdict::Held => {
             let mark = paint.success("✓");
             format!("  {mark} this plan passes; it has no earlier run to compare with\n")
         }
@@ -613,7 +613,7 @@ fn format_expectation(plan: &Plan, checked: &CheckedRun) -> Option<String> {
 
     // A pass on a previously failing plan means that the program was fixed.
     let was_broken = expect.verdict == RunVerdict::Broken.as_str();
-    if was_broken && checked.word == RunVerdict::Held && plan.has_program() {
+    if was_broken && checked.verdict == RunVerdict::Held && plan.has_program() {
         return Some(format!("  {} this plan failed before and now passes\n", paint.success("✓")));
     }
 

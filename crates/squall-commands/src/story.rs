@@ -163,7 +163,7 @@ fn follow_servers(
         || checked.findings.iter().any(|(finding, _)| TRAFFIC_CODES.contains(&finding.code));
     let is_wanted = plan.has_servers()
         && !is_about_traffic
-        && record::is_debuggable(plan, checked.word.as_str());
+        && record::is_debuggable(plan, checked.verdict.as_str());
     let recording = is_wanted.then(|| record_for_report(plan, checked, dir))?;
     Some(recording.map(|recording| tell_story(&Debugger::new(recording))))
 }
@@ -184,8 +184,8 @@ fn explain_nodes(
         let error = RecordingError::Failed(format!("{why}, so only squall debug records it"));
         record::check_plan(plan).and_then(|()| record::load(dir).ok_or(error))
     };
-    let recording = if !record::is_debuggable(plan, checked.word.as_str()) {
-        Err(RecordingError::Failed(format!("the verdict is {}", checked.word.as_str())))
+    let recording = if !record::is_debuggable(plan, checked.verdict.as_str()) {
+        Err(RecordingError::Failed(format!("the verdict is {}", checked.verdict.as_str())))
     } else if checked.findings.iter().any(|(finding, _)| finding.code == record::NODE_HANGS) {
         // The program would take seconds to hang again.
         postpone("a node hangs in this run")
@@ -220,8 +220,8 @@ pub(crate) fn find(plan: &Plan, checked: &CheckedRun, dir: &Path) -> Option<Even
     // The last requests of a run say nothing about its end state.
     let has_events = anomaly.map_or(has_assertion, |it| !it.is_about_end_state());
     let is_wanted = checked.livelock().is_some()
-        || checked.word == RunVerdict::Broken && (has_events || activity_file(dir).is_file());
-    let is_saved = checked.word == RunVerdict::NodeError
+        || checked.verdict == RunVerdict::Broken && (has_events || activity_file(dir).is_file());
+    let is_saved = checked.verdict == RunVerdict::NodeError
         && (dir.join(STORY_FILE).is_file() || FindingMetadata::read(dir).is_some());
     (is_wanted || is_saved).then(|| load(dir).or_else(|| create(plan, checked, dir))).flatten()
 }

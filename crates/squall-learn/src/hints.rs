@@ -50,7 +50,8 @@ pub(crate) fn select_hint<'f>(
         let after = checked.faults.keys().find_map(|it| get(&format!("{name} after {it}")));
         after.or_else(|| get(name)).or_else(|| (name == "SQ12").then_some(("SQ12", EXCEPTION_HINT)))
     };
-    let verdict = (checked.word != RunVerdict::Held).then(|| checked.word.as_str().to_owned());
+    let verdict =
+        (checked.verdict != RunVerdict::Held).then(|| checked.verdict.as_str().to_owned());
     let rule = broken_invariant(checked).map(|finding| (BROKEN_RULE, finding.help.as_str()));
     let livelock = checked.livelock().map(|finding| {
         let general = if finding.code == NOT_READY { NOT_READY_HINT } else { STORM_HINT };

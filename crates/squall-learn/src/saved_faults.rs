@@ -75,7 +75,7 @@ pub(crate) fn run(args: &SaveFaultsArgs) -> Result<u8, Failure> {
 fn rejection_reason(plan: &Plan, dir: &Path, workload: &str) -> Result<Option<String>, Failure> {
     let verdict_for = |plan: Plan| -> Result<RunVerdict, Failure> {
         let plan = Arc::new(plan);
-        Ok(check_run(&plan, run_in_virtual_time(&plan, None)?).word)
+        Ok(check_run(&plan, run_in_virtual_time(&plan, None)?).verdict)
     };
     let needs_edits = || -> Result<bool, Failure> {
         Ok(!plan.edits.is_empty()
@@ -83,7 +83,7 @@ fn rejection_reason(plan: &Plan, dir: &Path, workload: &str) -> Result<Option<St
     };
     let why = if plan.workload != workload {
         &format!("this lesson uses the {workload} workload")
-    } else if check_saved_run(plan, dir)?.word != RunVerdict::Broken {
+    } else if check_saved_run(plan, dir)?.verdict != RunVerdict::Broken {
         "no guarantee was violated; try other faults or seeds"
     } else if needs_edits()? {
         "it depends on dropping or holding specific messages, and your node sends different ones; \

@@ -142,7 +142,7 @@ impl Links {
                 continue;
             }
             let delay = Duration::from_nanos(random.range(it.by_ns[0]..it.by_ns[1] + 1));
-            match it.trouble {
+            match it.effect {
                 NetworkFaultEffect::Loss => fate.is_lost = true,
                 NetworkFaultEffect::Delay => fate.delay += delay,
                 NetworkFaultEffect::Copy if can_duplicate => fate.duplicate_delay = Some(delay),

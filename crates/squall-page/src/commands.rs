@@ -190,23 +190,11 @@ fn example_request(f: &str, args: &[&str], node: &str) -> String {
 
 impl Action {
     /// Parses a command for a cluster of `nodes` that supports the client operations in
-    /// `functions`.
+    /// `functions`. The word `leader` may replace the name of the current leader.
     ///
     /// # Errors
     /// Returns a message that describes the problem and suggests a valid command.
     pub fn parse(
-        phrase: &str,
-        nodes: &[String],
-        functions: &[OperationSignature],
-    ) -> Result<Self, String> {
-        Self::parse_with_leader(phrase, nodes, functions, None)
-    }
-
-    /// Like [`Self::parse`], but the word `leader` may replace the name of the current leader.
-    ///
-    /// # Errors
-    /// Returns a message that describes the problem and suggests a valid command.
-    pub fn parse_with_leader(
         phrase: &str,
         nodes: &[String],
         functions: &[OperationSignature],
@@ -429,7 +417,7 @@ mod tests {
     fn parse(phrase: &str) -> Result<Action, String> {
         let nodes = ["n1", "n2", "n3"].map(str::to_owned);
         let functions: [OperationSignature; 2] = [("read", &["key"]), ("write", &["key", "value"])];
-        Action::parse_with_leader(phrase, &nodes, &functions, Some("n3"))
+        Action::parse(phrase, &nodes, &functions, Some("n3"))
     }
 
     fn name(name: &str) -> String {

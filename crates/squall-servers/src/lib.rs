@@ -326,7 +326,7 @@ fn check_file_fits_plan(
         let file = knob.file.display();
         return Err(Failure::data(format!("{file} no longer has the nodes of this plan")));
     }
-    let commands = plan.events.iter().filter_map(|event| event.words.get("name")?.as_str());
+    let commands = plan.events.iter().filter_map(|event| event.parameters.get("name")?.as_str());
     if let Some(name) = commands.clone().find(|name| !file.commands.contains_key(*name)) {
         let file = knob.file.display();
         return Err(Failure::data(format!("{file} no longer has the command {name:?}")));

@@ -29,6 +29,7 @@ use squall_terminal::out::escape_for_display;
 use squall_terminal::stop;
 use squall_workload::{Machine, ProbeRequests, Turn};
 use squall_world::Finding;
+use squall_world::faults::FaultKind;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender};
 use tokio::time::{Instant, sleep, timeout};
 
@@ -37,7 +38,7 @@ use crate::assertions::Assertions;
 use crate::drivers::Drivers;
 use crate::errors::{ErrorWatch, LogExcerpt, add_server_logs};
 use crate::expect::EXPECT;
-use crate::faults::{CLOCK_SKEW, Clocks, LostResponses, Nemesis};
+use crate::faults::{Clocks, LostResponses, Nemesis};
 use crate::file::{BROWSER, ClientChoice, Node, Script};
 use crate::host::Mailbox;
 use crate::lifecycle::RestartPolicy;
@@ -260,7 +261,7 @@ fn explain_failure(problem: StartupError, setting: &RuntimeConfig, machines: &Ma
             text.push_str(&format!("\n{MISSING_FEATURE} {feature}"));
             summary.push_str(&format!("; {MISSING_FEATURE} {feature}"));
         }
-    } else if setting.plan.events.iter().any(|event| event.what == CLOCK_SKEW) {
+    } else if setting.plan.events.iter().any(|event| event.kind == FaultKind::ClockSkew) {
         text.push_str(
             "\nclock-skew loads libfaketime into the servers, which hangs some, such as Redis",
         );

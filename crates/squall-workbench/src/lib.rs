@@ -77,10 +77,7 @@ pub use search::minimize::{
 };
 pub use search::needed_messages::without_messages;
 pub use search::pool::{Job, WorkerPool};
-pub use search::sweep::{
-    SeedResult, Summary, TWICE_EVERY, sweep, sweep_plans, sweep_plans_twice, sweep_shard,
-    sweep_with_exceptions,
-};
+pub use search::sweep::{SeedResult, Summary, TWICE_EVERY, sweep, sweep_plans, sweep_plans_twice};
 pub use search::{command as command_hunt, hunt, servers as server_hunt};
 pub use squall_node::mix;
 pub use squall_view::is_drawing;

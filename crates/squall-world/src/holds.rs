@@ -6,7 +6,7 @@
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
-use crate::real::STALL_FAULT;
+use crate::faults::FaultKind;
 use crate::variations::Variation;
 use crate::{EventPlan, Plan};
 
@@ -40,7 +40,7 @@ impl Hold {
     /// Returns the hold of a `stall` that names a call.
     #[must_use]
     pub fn from_event(event: &EventPlan) -> Option<Self> {
-        if event.what != STALL_FAULT {
+        if event.kind != FaultKind::Stall {
             return None;
         }
 
@@ -49,11 +49,11 @@ impl Hold {
             at_us,
             until_us: at_us.saturating_add(event.for_us),
             for_us: event.for_us,
-            nodes: Vec::deserialize(event.words.get("nodes")?).ok()?,
-            call: event.words.get("call")?.as_str()?.to_owned(),
-            after: event.words.get("after").and_then(Value::as_u64).unwrap_or(0),
+            nodes: Vec::deserialize(event.parameters.get("nodes")?).ok()?,
+            call: event.parameters.get("call")?.as_str()?.to_owned(),
+            after: event.parameters.get("after").and_then(Value::as_u64).unwrap_or(0),
             repeats: false,
-            request: event.words.get("request") == Some(&true.into()),
+            request: event.parameters.get("request") == Some(&true.into()),
             is_fault: true,
         })
     }

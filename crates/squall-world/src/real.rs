@@ -72,28 +72,8 @@ pub const STALL_MS: &str = "longest stall in ms";
 pub const WRITE_DELAY_MS: &str = "delay of writes in ms";
 /// The prefix of the mark, followed by an event's id, for a fault that turned out to test nothing.
 pub const IDLE_FAULT_PREFIX: &str = "idle fault ";
-/// The fault that inverts a bit in a data file.
-pub const BIT_FLIP_FAULT: &str = "bit-flip";
-/// The fault that cuts a data file short.
-pub const TRUNCATE_FAULT: &str = "truncate";
-/// The fault that runs a command from the cluster file.
-pub const COMMAND_FAULT: &str = "command";
-/// The fault that discards responses on their way to the clients.
-pub const LOSE_RESPONSE_FAULT: &str = "lose-response";
-/// The fault that resets the connections between a node and the others.
-pub const RESET_FAULT: &str = "reset";
-/// The fault that stalls one thread or process, while the rest of its node runs.
-pub const STALL_FAULT: &str = "stall";
 /// The values of a stall's `point`.
 pub const STALL_POINTS: [&str; 4] = ["call", "transfer", "wall-clock", "monotonic-clock"];
-/// The fault that keeps a node's syncs from completing.
-pub const STALL_SYNC_FAULT: &str = "stall-sync";
-/// The fault that makes some writes and syncs fail with `EIO`.
-pub const DISK_ERROR_FAULT: &str = "disk-error";
-/// The fault that makes a disk fail with `ENOSPC`.
-pub const DISK_FULL_FAULT: &str = "disk-full";
-/// The fault that replaces the container of a Compose service.
-pub const REDEPLOY_FAULT: &str = "redeploy";
 
 /// Returns whether squall sets the mark with this name. Any other is a `sometimes` assertion.
 #[must_use]
@@ -192,10 +172,13 @@ impl Plan {
     #[must_use]
     pub fn may_lose_node(&self, node: &str) -> bool {
         let damages = self.events.iter().filter(|it| {
-            it.fault().is_some_and(|fault| fault.family() == Family::Corruption)
-                || it.words.get("remove") == Some(&true.into())
+            it.fault().family == Family::Corruption
+                || it.parameters.get("remove") == Some(&true.into())
         });
-        damages.filter_map(|it| it.words.get("nodes")?.as_array()).flatten().any(|it| it == node)
+        damages
+            .filter_map(|it| it.parameters.get("nodes")?.as_array())
+            .flatten()
+            .any(|it| it == node)
     }
 }
 

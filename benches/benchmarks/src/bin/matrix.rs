@@ -50,7 +50,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             let bad = summary.total() - summary.count(RunVerdict::Held) - idle;
             cells.push(if idle == 0 { bad.to_string() } else { format!("{bad} ({idle} idle)") });
             if bad > 0 {
-                eprintln!("{} under {name}: {:?}", node.name, summary.words);
+                eprintln!("{} under {name}: {:?}", node.name, summary.verdicts);
             }
             seeds += count;
             is_good &= bad == 0;

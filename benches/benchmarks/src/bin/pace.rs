@@ -38,7 +38,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             let begun = Instant::now();
             let mut world = build(&plan)?;
             world.compare_claims(is_compared);
-            let verdict = check_run(&plan, world.run()).word;
+            let verdict = check_run(&plan, world.run()).verdict;
             *spent += begun.elapsed().as_secs_f64();
             if verdict == RunVerdict::Broken {
                 return Err(format!("seed {seed} is broken").into());

@@ -51,8 +51,7 @@ impl Members {
             return done;
         }
         let leader = cluster.leader().map(|(name, _)| name);
-        let action =
-            Action::parse_with_leader(words, &cluster.names, self.clients.functions, leader)?;
+        let action = Action::parse(words, &cluster.names, self.clients.functions, leader)?;
         let before = cluster.event_log.pending_count();
         let failed = |error: io::Error| format!("command failed: {error}");
         match action {
@@ -190,7 +189,7 @@ impl Cluster {
     fn execute_worker_command(&mut self, words: &str) -> Option<Result<CommandOutput, String>> {
         let name = words.split_whitespace().nth(1)?;
         let worker = self.workers.iter_mut().find(|it| it.name().eq_ignore_ascii_case(name))?;
-        let action = match Action::parse(words, &[worker.name().to_owned()], &[]) {
+        let action = match Action::parse(words, &[worker.name().to_owned()], &[], None) {
             Ok(action) => action,
             Err(why) => return Some(Err(why)),
         };

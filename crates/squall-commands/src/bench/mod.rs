@@ -158,7 +158,7 @@ impl Bench {
             let row = RunResult {
                 values: values.clone(),
                 plan,
-                verdict: checked.word,
+                verdict: checked.verdict,
                 reason: checked.explain_verdict(),
                 metrics: metric_values(&checked.results),
                 dir: saved_run.path,

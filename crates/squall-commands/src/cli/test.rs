@@ -361,7 +361,7 @@ fn workload_help() -> String {
 
 fn nemesis_help() -> String {
     let mut for_nodes = Vec::from_iter(FAULTS);
-    for_nodes.sort_by_key(|fault| fault.family());
+    for_nodes.sort_by_key(|fault| fault.family);
     let for_nodes = Vec::from_iter(for_nodes.iter().map(|fault| fault.name)).join(" ");
 
     let requirement = |fault: &Fault| {
@@ -371,8 +371,8 @@ fn nemesis_help() -> String {
     };
     let for_servers = |wanted: Option<Property>| {
         let others = faults::all().skip(FAULTS.len());
-        let others = others
-            .filter(|fault| fault.family() != Family::Command && requirement(fault) == wanted);
+        let others =
+            others.filter(|fault| fault.family != Family::Command && requirement(fault) == wanted);
         Vec::from_iter(others.map(|fault| fault.name)).join(" ")
     };
     format!(

@@ -103,22 +103,18 @@ pub(super) fn record(
         let shared = Rc::clone(&capture);
         let factory: ListenerFactory = Rc::new(move |node, data| listen(&shared, node, data));
         let result = run_recorded(&plan, &json!(prints), &factory);
-        (
-            result.map_err(|error| RecordingError::Failed(error.to_string())),
-            capture.replace(Capture::new(0)),
-        )
+        let (hash, trace) = result.map_err(|error| RecordingError::Failed(error.to_string()))?;
+
+        let capture = capture.replace(Capture::new(0));
+        if hash != checked.hash {
+            // The run has been recorded before any print is added, so a print is the likely cause.
+            let repeats_plainly = || prints.is_empty() && plain_hash(&plan) == Some(checked.hash);
+            return Err(capture.explain_difference(find_symptom(&trace, checked), &repeats_plainly));
+        }
+        Recording::from_replay(&trace, &proof_of(checked), &headline(checked), capture)
     };
     // A simulation pins its thread to one CPU, which later threads must not inherit.
-    let (result, capture) = threads::join(replay, || ()).0;
-
-    let (hash, trace) = result?;
-    if hash != checked.hash {
-        // The run has been recorded before any print is added, so a print is the likely cause.
-        let repeats_plainly = || prints.is_empty() && plain_hash(&plan) == Some(checked.hash);
-        return Err(capture.explain_difference(find_symptom(&trace, checked), &repeats_plainly));
-    }
-    Recording::from_replay(&trace, &proof_of(checked), &headline(checked), capture)
-        .map(with_starter)
+    threads::join(replay, || ()).0.map(with_starter)
 }
 
 /// Replays a plan without recorders.
@@ -159,5 +155,5 @@ pub(super) fn headline(checked: &CheckedRun) -> String {
     let anomaly = checked.promises.iter().find_map(|(_, outcome)| outcome.anomalies.first());
     let text =
         invariant.or(anomaly.map(|it| it.title.clone())).or_else(|| checked.explain_verdict());
-    label_interactive_clients(text.as_deref().unwrap_or(checked.word.as_str())).into_owned()
+    label_interactive_clients(text.as_deref().unwrap_or(checked.verdict.as_str())).into_owned()
 }

@@ -101,7 +101,7 @@ fn locate_programs(dir: &Path) -> Result<Plan, RecordingError> {
 
 fn record_run(dir: &Path) -> Result<Debugger, Failure> {
     let (plan, checked) = read_run(dir)?;
-    if !record::is_debuggable(&plan, checked.word.as_str()) {
+    if !record::is_debuggable(&plan, checked.verdict.as_str()) {
         let subject = if record::is_on_shims(&plan) {
             "servers"
         } else if plan.has_servers() {

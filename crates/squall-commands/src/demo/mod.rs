@@ -71,7 +71,7 @@ pub fn run(args: &DemoArgs) -> Result<u8, Failure> {
         stop::wait();
     }
     // A demo is expected to fail, so exit with 0 unless `--check` was given.
-    Ok(if args.check { run.judged.word.exit_code() } else { 0 })
+    Ok(if args.check { run.judged.verdict.exit_code() } else { 0 })
 }
 
 /// Formats the premise, the verdict, the timeline and the cause or the fix.

@@ -216,7 +216,7 @@ fn simulated_faults() -> impl Iterator<Item = FaultHelp> {
 
 /// Returns the faults that only real servers have.
 fn server_faults() -> impl Iterator<Item = FaultHelp> {
-    let others = faults::all().skip(FAULTS.len()).filter(|it| it.family() != Family::Command);
+    let others = faults::all().skip(FAULTS.len()).filter(|it| it.family != Family::Command);
     let power = (POWER, "kills nodes, and discards their unsynced writes");
     [power].into_iter().chain(others.map(|fault| (fault.name, fault.help)))
 }

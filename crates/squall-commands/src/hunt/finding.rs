@@ -120,7 +120,7 @@ pub(crate) struct SavedFinding {
 impl SavedFinding {
     /// Returns the ways in which the finding goes beyond Maelstrom.
     pub(crate) fn caveats(&self) -> Vec<Caveat> {
-        find_caveats(&self.plan, |plan| check_saved_run(plan, &self.dir).ok().map(|it| it.word))
+        find_caveats(&self.plan, |plan| check_saved_run(plan, &self.dir).ok().map(|it| it.verdict))
     }
 }
 
@@ -202,7 +202,7 @@ fn run_until_failure<'p>(
     let mut last: Option<(SavedRunDir, Arc<Plan>, CheckedRun)> = None;
     for plan in plans {
         let (saved, checked) = run_and_save(request, Arc::clone(plan))?;
-        let has_failed = matches!(checked.word, RunVerdict::Broken | RunVerdict::NodeError);
+        let has_failed = matches!(checked.verdict, RunVerdict::Broken | RunVerdict::NodeError);
         last.replace((saved, Arc::clone(plan), checked)).iter().for_each(|it| it.0.abandon());
         if has_failed || stop::is_requested() {
             break;
@@ -227,7 +227,7 @@ pub(crate) fn record_finding_with(
     Shrinking { original, is_cut_short, repeats }: Shrinking,
 ) -> Result<SavedFinding, Failure> {
     // A recording takes another replay, so it waits until the verdict has been shown.
-    let is_deferred = crate::debug::record::is_debuggable(&plan, checked.word.as_str());
+    let is_deferred = crate::debug::record::is_debuggable(&plan, checked.verdict.as_str());
     let story = if is_deferred { None } else { crate::story::create(&plan, &checked, &dir) };
     let metadata = FindingMetadata {
         subject: request.describe_system_under_test(),

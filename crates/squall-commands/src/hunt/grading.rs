@@ -117,7 +117,7 @@ pub fn find_unsaved_violation(words: &[String]) -> Result<Option<CheckedRun>, Fa
 fn explain_inconclusive(outcome: &HuntOutcome) -> Option<String> {
     let has = |verdict: RunVerdict| outcome.tally.verdicts.contains_key(verdict.as_str());
     let is_unrepeated = match &outcome.finding {
-        Some(finding) if finding.checked.word != RunVerdict::Held => return None,
+        Some(finding) if finding.checked.verdict != RunVerdict::Held => return None,
         Some(_) => true,
         None => outcome.tally.not_reproduced > 0 || outcome.has_unrepeated_failure,
     };

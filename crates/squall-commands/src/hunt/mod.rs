@@ -213,7 +213,7 @@ impl SearchState {
             if let Some(silent) = run.silent_node {
                 self.first_silence.get_or_insert(silent.plan);
             }
-            if let Some(DismissalReason::OwnTime(why)) = run.doubt {
+            if let Some(DismissalReason::OwnTime(why)) = run.dismissal {
                 self.real_clock_reason = Some(why);
             }
             self.found =

@@ -15,7 +15,7 @@ pub(super) fn list(scope: &HuntScope, tally: &HuntTally) -> Vec<String> {
     }
     let has = |name: &str| tally.faults.contains_key(name);
     let is_crash =
-        |name: &String| faults::find(name).is_some_and(|fault| fault.family() == Family::Crash);
+        |name: &String| faults::find(name).is_some_and(|fault| fault.family == Family::Crash);
     let mut gaps = Vec::new();
 
     if has(POWER) || tally.faults.keys().any(is_crash) {

@@ -36,7 +36,7 @@ pub(super) fn search(request: &HuntRequest, hunt: &mut Hunt) -> Result<HuntOutco
         hunt.rule_out_overload(&checked).inspect_err(|_| saved.abandon())?;
         let run = HuntRun::from_checked(number, &plan, &checked);
         outcome.tally.add(&run);
-        if matches!(checked.word, RunVerdict::Broken | RunVerdict::NodeError) {
+        if matches!(checked.verdict, RunVerdict::Broken | RunVerdict::NodeError) {
             let run = (saved.path, plan, checked);
             outcome.finding =
                 Some(finding::record_finding(request, run, FindingOrigin::Run(number))?);

@@ -193,7 +193,7 @@ impl HuntOutcome {
     }
 
     pub(crate) fn verdict(&self) -> RunVerdict {
-        match self.finding.as_ref().map(|finding| finding.checked.word) {
+        match self.finding.as_ref().map(|finding| finding.checked.verdict) {
             Some(word @ (RunVerdict::Broken | RunVerdict::NodeError)) => word,
             Some(_) => RunVerdict::Unknown,
             None if stop::is_requested() || self.tally.not_reproduced > 0 => RunVerdict::Unknown,
@@ -252,7 +252,7 @@ impl HuntOutcome {
                 "repeats": metadata.repeats, "caveats": finding.caveats(),
                 "variations": plan.variations(),
             });
-            scope.envelope().counterexample_line(checked.word, fields) + "\n"
+            scope.envelope().counterexample_line(checked.verdict, fields) + "\n"
         };
         let mut schedules = tally.verdicts.clone();
         schedules.insert("tried".to_owned(), tally.runs);
@@ -670,7 +670,7 @@ fn write_variations(plan: &Plan, is_minimal: bool, out: &mut String) {
 
 /// Shrinking keeps unordered metadata only if a search without it has found nothing.
 fn write_ext4_caveat(plan: &Plan, out: &mut String) {
-    let loses_power = |event: &EventPlan| event.words.get("power") == Some(&true.into());
+    let loses_power = |event: &EventPlan| event.parameters.get("power") == Some(&true.into());
     if plan.variations().contains(&Variation::UnorderedMetadata)
         && plan.events.iter().any(loses_power)
     {

@@ -46,7 +46,7 @@ pub(super) fn run(
         outcome.stress = Some(describe_stress_run(&plan));
         let may_be_slow =
             recovery_ms < usual_ms && checked.history.events.iter().any(|it| it.is_final);
-        match checked.word {
+        match checked.verdict {
             RunVerdict::Broken if may_be_slow => saved.abandon(),
             RunVerdict::Broken | RunVerdict::NodeError => {
                 let run = (saved.path, plan, checked);

@@ -85,7 +85,7 @@ impl HuntTally {
             runs: 1,
             reactive_runs: run.is_reactive.into(),
             tiny_runs: run.tiny_runs.count,
-            verdicts: [(run.word.as_str().to_owned(), 1)].into(),
+            verdicts: [(run.verdict.as_str().to_owned(), 1)].into(),
             sizes: [run.nodes].into(),
             operations: run.operations,
             faults: run.faults.clone(),
@@ -97,8 +97,8 @@ impl HuntTally {
             node_strategies: [(run.strategy.to_owned(), 1)].into(),
             silent_nodes: run.silent_node.iter().map(|it| (it.node.clone(), 1)).collect(),
             thoroughness: Thoroughness::of_run(run),
-            slow_recoveries: (run.doubt == Some(DismissalReason::SlowRecovery)).into(),
-            not_reproduced: (run.doubt == Some(DismissalReason::NotReproduced)).into(),
+            slow_recoveries: (run.dismissal == Some(DismissalReason::SlowRecovery)).into(),
+            not_reproduced: (run.dismissal == Some(DismissalReason::NotReproduced)).into(),
             ..Self::default()
         });
         self.variations.extend(run.plan.variations().into_iter().map(Variation::name));

@@ -34,7 +34,7 @@ pub(super) fn describe(scope: &HuntScope, tally: &HuntTally) -> String {
             names => format!("the node's files look like debug logs: {}", names.join(", ")),
         };
         parts.push(format!("no restarts, because {why} (--nemesis\u{a0}kill,kill-between-writes)"));
-        names.retain(|name| faults::find(name).is_some_and(|it| it.family() != Family::Crash));
+        names.retain(|name| faults::find(name).is_some_and(|it| it.family != Family::Crash));
     }
 
     if scope.has_program && scope.keeps_file_names {
@@ -43,7 +43,7 @@ pub(super) fn describe(scope: &HuntScope, tally: &HuntTally) -> String {
 
     if tally.sizes.last() == Some(&1) {
         parts.push("several nodes (--node-count)".to_owned());
-        names.retain(|name| faults::find(name).is_none_or(|it| it.family() != Family::Partition));
+        names.retain(|name| faults::find(name).is_none_or(|it| it.family != Family::Partition));
     }
 
     let is_allowed = |name: &&str| scope.faults.iter().any(|it| it == name);

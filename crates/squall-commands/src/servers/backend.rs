@@ -7,11 +7,10 @@ use squall_terminal::exit::{Cause, Failure};
 use squall_terminal::out::print_stderr;
 use squall_terminal::suggestions::unknown_name_message;
 use squall_workbench::server_faults::{
-    CustomFaults, KILL_BETWEEN_WRITES, POWER, TORN_WRITE, has, with_events,
+    CustomFaults, KILL_BETWEEN_WRITES, POWER, STALL, STALL_SYNC, TORN_WRITE, has, with_events,
 };
-use squall_world::faults::Property;
+use squall_world::faults::{FaultKind, Property};
 use squall_world::knobs::{Backend, ServerKnobs};
-use squall_world::real::{STALL_FAULT, STALL_SYNC_FAULT};
 use squall_world::{ClockKind, EventPlan, Plan};
 
 use super::simulation::{Shims, impossible};
@@ -136,10 +135,10 @@ pub(crate) fn convert_to_real_time(plan: &Plan) -> Result<Plan, Failure> {
 }
 
 fn convert_fault(event: &EventPlan, has_power: bool, all: &[String]) -> Option<EventPlan> {
-    let loses_power = event.words.get("power") == Some(&true.into());
-    let name = if event.what == "kill" && loses_power { POWER } else { &event.what };
+    let loses_power = event.parameters.get("power") == Some(&true.into());
+    let name = if event.kind == FaultKind::Kill && loses_power { POWER } else { event.kind.name() };
     let substitute = match name {
-        STALL_FAULT | STALL_SYNC_FAULT => "pause",
+        STALL | STALL_SYNC => "pause",
         KILL_BETWEEN_WRITES if loses_power && has_power => POWER,
         KILL_BETWEEN_WRITES => "kill",
         POWER | TORN_WRITE if !has_power => "kill",
@@ -151,8 +150,8 @@ fn convert_fault(event: &EventPlan, has_power: bool, all: &[String]) -> Option<E
     };
 
     print_stderr(&format!("squall: using {substitute} in place of {name}"));
-    let nodes: Vec<String> = serde_json::from_value(event.words.get("nodes")?.clone()).ok()?;
-    let EventPlan { what, words, .. } =
+    let nodes: Vec<String> = serde_json::from_value(event.parameters.get("nodes")?.clone()).ok()?;
+    let EventPlan { kind, parameters, .. } =
         CustomFaults::default().build_event(substitute, &nodes, all);
-    Some(EventPlan { what, words, ..event.clone() })
+    Some(EventPlan { kind, parameters, ..event.clone() })
 }

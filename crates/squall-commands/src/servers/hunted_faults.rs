@@ -3,28 +3,26 @@
 use std::collections::BTreeSet;
 
 use squall_servers::{ClusterFile, check_power_loss};
+use squall_workbench::server_faults::{LOSE_RESPONSE, REDEPLOY, RESET, STALL, STALL_SYNC};
 use squall_workbench::{POWER, Settings};
 use squall_world::faults::{Family, Property};
 use squall_world::knobs::Backend;
-use squall_world::real::{
-    LOSE_RESPONSE_FAULT, REDEPLOY_FAULT, RESET_FAULT, STALL_FAULT, STALL_SYNC_FAULT,
-};
 
 use super::faults::{KILL_BETWEEN_WRITES, LEADER_SUFFIX, family, has};
 
 /// The faults of a hunt without `--nemesis`, if they apply to the cluster.
 const DEFAULT_FAULTS: [&str; 11] = [
-    LOSE_RESPONSE_FAULT,
+    LOSE_RESPONSE,
     "partition",
     POWER,
     "kill",
     "pause",
     "partition-one-way",
     KILL_BETWEEN_WRITES,
-    RESET_FAULT,
-    STALL_FAULT,
-    STALL_SYNC_FAULT,
-    REDEPLOY_FAULT,
+    RESET,
+    STALL,
+    STALL_SYNC,
+    REDEPLOY,
 ];
 
 pub(super) struct HuntedCluster<'a> {

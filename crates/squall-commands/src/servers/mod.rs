@@ -158,8 +158,7 @@ impl Cluster {
             }
             left_out = scope.left_out(&custom_faults.all_names(), &hunt.faults, is_chosen);
         }
-        settings.faults =
-            hunt.faults.iter().filter_map(|name| faults::find_generator(name)).collect();
+        hunt.custom_faults.request(&hunt.faults, &mut settings);
         let knob = ClusterKnob {
             file: path,
             client: args.client.clone(),
@@ -198,8 +197,9 @@ impl Cluster {
             .faults
             .iter()
             .filter(|name| !self.hunt.custom_faults.defines(name))
-            .chain(self.schedule.events().map(|it| &it.what))
-            .any(|it| is_wanted(it))
+            .map(String::as_str)
+            .chain(self.schedule.events().map(|event| event.kind.name()))
+            .any(is_wanted)
     }
 
     /// Returns the name of a requested fault that has this property.
@@ -210,7 +210,7 @@ impl Cluster {
     }
 
     fn needs_power_loss(&self) -> bool {
-        let loses_power = |event: &EventPlan| event.words.get("power") == Some(&true.into());
+        let loses_power = |event: &EventPlan| event.parameters.get("power") == Some(&true.into());
         self.has_fault_matching(|name| {
             faults::has(name.trim_end_matches(LEADER_SUFFIX), Property::NeedsPowerLoss)
         }) || self.schedule.events().any(loses_power)

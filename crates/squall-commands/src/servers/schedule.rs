@@ -28,8 +28,8 @@ impl Schedule {
     /// Returns the kinds of fault that a hunt tries only because this schedule has them.
     pub(super) fn extra_fault_kinds(&self) -> BTreeSet<String> {
         let kinds = self.events().filter_map(|event| {
-            let command = event.words.get("name").and_then(|name| name.as_str());
-            let opt_in = event.fault().filter(|it| it.hunted_on() > HuntedOn::DurableNodes);
+            let command = event.parameters.get("name").and_then(|name| name.as_str());
+            let opt_in = Some(event.fault()).filter(|it| it.hunted_on > HuntedOn::DurableNodes);
             command.or(opt_in.map(|fault| fault.name))
         });
         kinds.map(str::to_owned).collect()
@@ -50,14 +50,14 @@ impl Schedule {
         let (mut events, mut corrupted) = (Vec::new(), BTreeSet::new());
         for entry in list.list() {
             let (event, is_aimed) = parse_event(entry, nodes, commands)?;
-            if is_corruption_fault(&event.what) {
-                let names = event.words["nodes"].as_array().into_iter().flatten();
+            if is_corruption_fault(event.kind.name()) {
+                let names = event.parameters["nodes"].as_array().into_iter().flatten();
                 corrupted.extend(names.map(ToString::to_string));
                 if is_aimed || 2 * corrupted.len() >= nodes.len() {
                     return Err(entry.error(format!(
                         "{} needs named nodes that, with those of other such faults, are fewer \
                          than half of all nodes, because a corrupt node may refuse to start",
-                        event.what
+                        event.kind
                     )));
                 }
             }
@@ -172,7 +172,7 @@ fn parse_event(
         }
         _ => json!({}),
     };
-    event.words.extend(parameters.as_object().cloned().into_iter().flatten());
+    event.parameters.extend(parameters.as_object().cloned().into_iter().flatten());
     event.at_us = Some(parse_time_field(entry, ("at", "2s"), 0)?);
     event.for_us = parse_time_field(entry, ("for", "3s"), 1)?;
     Ok((event, is_aimed))

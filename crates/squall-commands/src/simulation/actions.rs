@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 use squall_node::ActorId;
 use squall_workbench::{ManualActions, check_manual_request, workloads};
-use squall_world::faults::FaultAction;
+use squall_world::faults::{FaultAction, FaultKind};
 use squall_world::knobs::{LoadChange, ManualRequest};
 use squall_world::{ClockKind, Edit, EventPlan, OpsPlan, Plan, TimedMessageRef, node_id};
 
@@ -33,12 +33,12 @@ pub(super) fn add_action(plan: &mut Plan, at_us: u64, action: &Action) -> Result
         Action::Restart(node) => hands.kill(node, Some(0), false),
         Action::Start(node) => {
             let else_why = format!("was not killed; if it exited on its own, try: restart {node}");
-            hands.end_matching_faults("kill", node, &else_why)
+            hands.end_matching_faults(FaultKind::Kill, node, &else_why)
         }
         Action::Pause(node) => hands.pause(node),
         Action::Resume(node) => {
             hands.check_node_up(node)?;
-            hands.end_matching_faults("pause", node, "is not paused")
+            hands.end_matching_faults(FaultKind::Pause, node, "is not paused")
         }
         Action::Isolate(nodes) => hands.isolate(nodes),
         Action::Cut { from, to, is_one_way } => hands.cut(from, to, *is_one_way),
@@ -64,13 +64,13 @@ pub(super) fn add_action(plan: &mut Plan, at_us: u64, action: &Action) -> Result
 /// Sets the offset of a node's wall clock from `at_us` on, in place of any earlier one.
 pub(super) fn set_clock_offset(plan: &mut Plan, at_us: u64, node: &str, offset_us: i64) {
     let mut editor = PlanEditor { plan, at_us };
-    for event in editor.active_faults("clock-skew", node) {
+    for event in editor.active_faults(FaultKind::ClockSkew, node) {
         editor.end_fault(event);
     }
 
     if offset_us != 0 {
-        let words = json!({ "kind": "jump", "nodes": [node], "offset_us": offset_us });
-        editor.begin_fault("clock-skew", words, None);
+        let parameters = json!({ "kind": "jump", "nodes": [node], "offset_us": offset_us });
+        editor.begin_fault(FaultKind::ClockSkew, parameters, None);
     }
 }
 
@@ -126,19 +126,19 @@ struct PlanEditor<'a> {
 impl PlanEditor<'_> {
     /// Starts a fault. Without a duration, it lasts until the user ends it or the main phase is
     /// over.
-    fn begin_fault(&mut self, what: &str, words: Value, for_us: Option<u64>) {
+    fn begin_fault(&mut self, kind: FaultKind, parameters: Value, for_us: Option<u64>) {
         let id = self.plan.events.iter().map(|event| event.id).max().unwrap_or(0) + 1;
         let rest = self.plan.phases.main_ms.saturating_mul(1_000).saturating_sub(self.at_us);
-        let Value::Object(words) = words else { return };
-        let event = EventPlan::at(self.at_us, for_us.unwrap_or(rest.max(1)));
-        self.plan.events.push(EventPlan { id, what: what.to_owned(), words, ..event });
+        let Value::Object(parameters) = parameters else { return };
+        let event = EventPlan::at(kind, self.at_us, for_us.unwrap_or(rest.max(1)));
+        self.plan.events.push(EventPlan { id, parameters, ..event });
     }
 
     /// Returns the indices of the faults of kind `what` that currently affect `node`.
-    fn active_faults(&self, what: &str, node: &str) -> Vec<usize> {
+    fn active_faults(&self, kind: FaultKind, node: &str) -> Vec<usize> {
         let is_struck = |event: &EventPlan| {
-            let nodes = event.words.get("nodes").and_then(Value::as_array);
-            event.what == what
+            let nodes = event.parameters.get("nodes").and_then(Value::as_array);
+            event.kind == kind
                 && is_in_force(event, self.at_us)
                 && nodes.is_some_and(|nodes| nodes.iter().any(|name| name == node))
         };
@@ -153,11 +153,11 @@ impl PlanEditor<'_> {
 
     fn end_matching_faults(
         &mut self,
-        what: &str,
+        kind: FaultKind,
         node: &str,
         else_why: &str,
     ) -> Result<(), String> {
-        let events = self.active_faults(what, node);
+        let events = self.active_faults(kind, node);
         if events.is_empty() {
             return Err(format!("{node} {else_why}"));
         }
@@ -166,7 +166,7 @@ impl PlanEditor<'_> {
     }
 
     fn check_node_up(&self, node: &str) -> Result<(), String> {
-        if self.active_faults("kill", node).is_empty() {
+        if self.active_faults(FaultKind::Kill, node).is_empty() {
             return Ok(());
         }
         Err(format!("{node} is down; try: start {node}"))
@@ -177,17 +177,17 @@ impl PlanEditor<'_> {
         // In the simulator, every kill is a power loss.
         let power = power || self.plan.clock == ClockKind::Virtual;
         // An explicit start also revives a node that exited on its own.
-        let words = json!({ "kind": "one", "nodes": [node], "power": power, "revives": true });
-        self.begin_fault("kill", words, for_us);
+        let parameters = json!({ "kind": "one", "nodes": [node], "power": power, "revives": true });
+        self.begin_fault(FaultKind::Kill, parameters, for_us);
         Ok(())
     }
 
     fn pause(&mut self, node: &str) -> Result<(), String> {
         self.check_node_up(node)?;
-        if !self.active_faults("pause", node).is_empty() {
+        if !self.active_faults(FaultKind::Pause, node).is_empty() {
             return Err(format!("{node} is paused; try: resume {node}"));
         }
-        self.begin_fault("pause", json!({ "kind": "one", "nodes": [node] }), None);
+        self.begin_fault(FaultKind::Pause, json!({ "kind": "one", "nodes": [node] }), None);
         Ok(())
     }
 
@@ -201,8 +201,8 @@ impl PlanEditor<'_> {
             some if some < others.len() => "minority",
             _ => "majority",
         };
-        let words = json!({ "kind": kind, "groups": [nodes, others] });
-        self.begin_fault("partition", words, None);
+        let parameters = json!({ "kind": kind, "groups": [nodes, others] });
+        self.begin_fault(FaultKind::Partition, parameters, None);
         Ok(())
     }
 
@@ -216,18 +216,21 @@ impl PlanEditor<'_> {
             ));
         }
         let links = if is_one_way { vec![(a, b)] } else { vec![(a, b), (b, a)] };
-        self.block_links(if is_one_way { "partition-one-way" } else { "partition" }, &links);
+        self.block_links(
+            if is_one_way { FaultKind::PartitionOneWay } else { FaultKind::Partition },
+            &links,
+        );
         Ok(())
     }
 
-    fn block_links(&mut self, what: &str, links: &[Link]) {
+    fn block_links(&mut self, kind: FaultKind, links: &[Link]) {
         let name = |id: ActorId| self.plan.nodes[id.index()].as_str();
         let mut blocked: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
         for (from, to) in links {
             blocked.entry(name(*to)).or_default().push(name(*from));
         }
-        let words = json!({ "kind": "link", "blocked": blocked });
-        self.begin_fault(what, words, None);
+        let parameters = json!({ "kind": "link", "blocked": blocked });
+        self.begin_fault(kind, parameters, None);
     }
 
     /// Heals all links, one node's links, or a single link. A fault that also cuts other links is
@@ -249,9 +252,9 @@ impl PlanEditor<'_> {
             for (from, to) in rest.iter().copied() {
                 let back = (to, from);
                 if !rest.contains(&back) {
-                    self.block_links("partition-one-way", &[(from, to)]);
+                    self.block_links(FaultKind::PartitionOneWay, &[(from, to)]);
                 } else if from < to {
-                    self.block_links("partition", &[(from, to), back]);
+                    self.block_links(FaultKind::Partition, &[(from, to), back]);
                 }
             }
         }

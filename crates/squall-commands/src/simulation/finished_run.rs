@@ -70,7 +70,7 @@ impl FinishedRun {
         let mut verdict = crate::saved::page_verdict(&results, plan);
         verdict["sequence"] = serde_json::json!(crate::story::load(dir));
         let dir = dir.to_owned();
-        Ok(Self { verdict_kind: checked.word, verdict, report, dir })
+        Ok(Self { verdict_kind: checked.verdict, verdict, report, dir })
     }
 }
 

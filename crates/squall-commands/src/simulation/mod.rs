@@ -306,7 +306,7 @@ impl InteractiveRun {
     /// Parses a command, in which `leader` means the leader at the time of the action.
     fn parse_action(&mut self, at_us: Option<u64>, words: &str) -> Result<Action, String> {
         let (plan, functions) = (Arc::clone(&self.base_plan), available_functions(&self.base_plan));
-        let parse = |leader| Action::parse_with_leader(words, &plan.nodes, &functions, leader);
+        let parse = |leader| Action::parse(words, &plan.nodes, &functions, leader);
         let parsed = parse(None);
         if parsed.is_ok() || parse(plan.nodes.first().map(String::as_str)).is_err() {
             return parsed;
@@ -320,7 +320,7 @@ impl InteractiveRun {
         let is_past = at_ns < self.stage.simulated_ns;
         let past = is_past.then(|| self.replay_until(&current, at_ns, false)).transpose()?;
         let leader = past.as_ref().unwrap_or(&self.stage).observer.leader();
-        Action::parse_with_leader(words, &plan.nodes, &functions, leader)
+        Action::parse(words, &plan.nodes, &functions, leader)
     }
 
     /// Executes a command from a page at `at_us`, or else a typed one.

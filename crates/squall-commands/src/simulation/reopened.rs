@@ -53,7 +53,7 @@ impl InteractiveRun {
         let main_us = (plan.phases.main_ms * 1_000).saturating_sub(1);
         let opening_ns = last.map_or(0, |it| it.t * 1_000).min(this.stage.to_run_ns(main_us));
         this.stage.run_until(opening_ns);
-        let exit_code = checked.word.exit_code();
+        let exit_code = checked.verdict.exit_code();
         this.original = Some(Original { plan, verdict, exit_code, story, is_outdated, opening_ns });
         Ok(this)
     }

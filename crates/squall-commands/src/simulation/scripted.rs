@@ -41,7 +41,7 @@ impl ScriptedRun {
         let request = TestRequest::from_args(&test)?;
         let mut plan = request.generate_plan(request.seed.unwrap_or(DEFAULT_SEED));
         // `--byzantine` comes with random partitions, but here the script makes them.
-        plan.events.retain(|event| event.words.get("kind").is_none_or(|kind| kind != "twins"));
+        plan.events.retain(|event| event.parameters.get("kind").is_none_or(|kind| kind != "twins"));
         InteractiveRun::new(plan, request.store).map(Self)
     }
 

@@ -108,7 +108,7 @@ impl ProvisionalVerdict {
         let checked = check_run(plan, so_far);
         let results: Value = serde_json::from_str(&checked.results.to_json()).unwrap_or_default();
         self.verdict = crate::saved::page_verdict(&results, plan);
-        if checked.word == RunVerdict::Broken {
+        if checked.verdict == RunVerdict::Broken {
             self.is_final = true;
         } else {
             self.verdict["word"] = NO_VIOLATION.into();

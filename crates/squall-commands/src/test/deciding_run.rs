@@ -69,7 +69,7 @@ impl DecidingRun {
             let had_shims = request.timing.has_shims;
             let found = request.run_and_save(&|request| request.generate_plan(decisive))?;
             // If the programs have only now been given shims, the other seeds are still to be run.
-            if had_shims || !request.timing.has_shims || found.judged.word != RunVerdict::Held {
+            if had_shims || !request.timing.has_shims || found.judged.verdict != RunVerdict::Held {
                 return Ok(found);
             }
         }
@@ -114,7 +114,7 @@ impl DecidingRun {
 
         request.log_options.detail = RunDetail::Brief;
         let brief = request.run_and_save(&|request| request.generate_plan(seed))?;
-        if brief.judged.word == RunVerdict::Held || stop::is_requested() {
+        if brief.judged.verdict == RunVerdict::Held || stop::is_requested() {
             return Ok(brief);
         }
         request.log_options.detail = RunDetail::Usual;
@@ -152,7 +152,7 @@ impl DecidingRun {
             Ok(None) => Err(Obstacle::Divergence.into_text()),
             // Trial runs would only repeat the same start-up.
             Ok(Some(run)) if run.judged.livelock().is_some() => Ok(run),
-            Ok(Some(run)) if run.judged.word == RunVerdict::Held => Ok(run),
+            Ok(Some(run)) if run.judged.verdict == RunVerdict::Held => Ok(run),
             Ok(Some(run)) => {
                 let trial = |cluster| find_obstacle(cluster, request.generate_plan(seed));
                 request.cluster.as_ref().and_then(trial).map_or(Ok(run), |it| Err(it.into_text()))
@@ -249,7 +249,7 @@ impl TestRequest {
     ) -> Result<Option<DecidingRun>, Failure> {
         self.log_options.detail = RunDetail::Brief;
         let brief = self.run_and_save(&|request| request.generate_plan(seed))?;
-        if brief.judged.word == RunVerdict::Held || stop::is_requested() {
+        if brief.judged.verdict == RunVerdict::Held || stop::is_requested() {
             return Ok(Some(brief));
         }
 
@@ -258,14 +258,14 @@ impl TestRequest {
         }
         self.log_options.detail = RunDetail::WithLines;
         let detailed = self.run_and_save(&|request| request.generate_plan(seed))?;
-        Ok(Some(detailed).filter(|run| run.judged.word != RunVerdict::Held))
+        Ok(Some(detailed).filter(|run| run.judged.verdict != RunVerdict::Held))
     }
 
     /// Returns the first seed that does not pass, or the last seed if all pass.
     fn first_failing_seed(&self, seeds: &[u64]) -> Result<u64, Failure> {
         let run = |job: &Job<'_>| -> Result<u64, Failure> {
             let plan = Arc::new(self.generate_plan(seeds[job.index()]));
-            if check_run(&plan, run_in_virtual_time(&plan, None)?).word != RunVerdict::Held {
+            if check_run(&plan, run_in_virtual_time(&plan, None)?).verdict != RunVerdict::Held {
                 job.cancel_later_jobs();
             }
             Ok(plan.seed)

@@ -220,7 +220,7 @@ fn run_seed(
         let (lines, mut verdict) = report::format_json_output(&data);
         verdict["needed"] = smallest.as_ref().map(MinimalPlan::to_json).unwrap_or_default();
         print_stdout(&format!("{lines}{verdict}"))?;
-    } else if request.seeds.is_some() && checked.word == RunVerdict::Held {
+    } else if request.seeds.is_some() && checked.verdict == RunVerdict::Held {
         // In a series, only runs that did not pass get a full report.
         print_stdout(&report::format_headline(&data, Painter::stdout()))?;
     } else {
@@ -230,7 +230,7 @@ fn run_seed(
     }
     let repro_instructions = format!("squall replay {}", quote_path(&run_dir.path));
     if let Some(junit) = junit {
-        let details = match checked.word {
+        let details = match checked.verdict {
             RunVerdict::Held => String::new(),
             _ => {
                 let report = report::format_report(&data, &minimal, RunNaming::Path);
@@ -240,7 +240,7 @@ fn run_seed(
         let seconds = Some(wall_time.as_secs_f64());
         junit.add(TestCase {
             seed,
-            verdict: checked.word,
+            verdict: checked.verdict,
             reason: checked.explain_verdict(),
             test: None,
             details,
@@ -248,7 +248,7 @@ fn run_seed(
         });
         junit.add_driver_tests(&plan, &checked, &run_dir.path, Some(wall_time));
     }
-    Ok((checked.word, repro_instructions))
+    Ok((checked.verdict, repro_instructions))
 }
 
 /// Runs a plan, checks the result, and saves it with its diagrams in the run's directory. For real
@@ -290,7 +290,7 @@ pub(crate) fn execute_plan(
     }
     let wall = now().saturating_sub(begun);
     match loud.detail {
-        RunDetail::Brief if checked.word == RunVerdict::Held => run_dir.finish(&checked)?,
+        RunDetail::Brief if checked.verdict == RunVerdict::Held => run_dir.finish(&checked)?,
         RunDetail::Brief => run_dir.abandon(),
         RunDetail::Usual | RunDetail::WithLines => save_results(plan, run_dir, &checked)?,
     }

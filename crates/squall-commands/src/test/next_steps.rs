@@ -65,7 +65,7 @@ impl<'a> NextStep<'a> {
             return Self::View;
         }
 
-        if checked.word == RunVerdict::Held && !has_node_bug(checked) {
+        if checked.verdict == RunVerdict::Held && !has_node_bug(checked) {
             if is_hunted(plan) { Self::HuntAgain } else { Self::View }
         } else if plan.has_servers() {
             Self::Fix("change the code or the configuration")
@@ -108,7 +108,7 @@ fn write_suggestion(suggestion: &Suggestion, out: &mut String) {
 
 /// Returns whether the run has a failure to examine.
 fn has_finding(data: &ReportData<'_>) -> bool {
-    data.checked.word == RunVerdict::Broken || data.subcommand == "hunt"
+    data.checked.verdict == RunVerdict::Broken || data.subcommand == "hunt"
 }
 
 /// Returns the commands that only some failures allow, starting with the least needed.
@@ -133,7 +133,7 @@ fn list_offers(data: &ReportData<'_>, run: &str) -> Vec<Offer> {
     }
 
     let can_record = plan.has_servers() || record::check_plan(plan).is_ok();
-    if can_record && record::is_debuggable(plan, data.checked.word.as_str()) {
+    if can_record && record::is_debuggable(plan, data.checked.verdict.as_str()) {
         offers.push(Offer::new("debug", "in the terminal", run));
     }
     offers
@@ -150,7 +150,7 @@ fn suspect<'a>(data: &ReportData<'a>) -> Option<&'a str> {
 /// Returns the files that are worth opening, relative to `dir`. Some may not exist.
 fn list_files(data: &ReportData<'_>, dir: &Path) -> Vec<String> {
     let mut files = Vec::from_iter(data.plan.has_program().then(|| "node-logs/".to_owned()));
-    if data.checked.word != RunVerdict::Broken {
+    if data.checked.verdict != RunVerdict::Broken {
         return files;
     }
     files.extend(["timeline.html", "messages.svg"].map(str::to_owned));

@@ -87,7 +87,7 @@ pub(crate) fn format_report(data: &ReportData<'_>, last: &str, naming: RunNaming
     // The body saves the run's story, on which the next steps depend.
     let body = format_report_body(data, last);
     let mut text = format_next_steps(data, naming);
-    let verdict = data.checked.word;
+    let verdict = data.checked.verdict;
     match verdict {
         RunVerdict::Held if has_node_bug(data.checked) => {
             text.push_str("Apart from the error marked with ! above: ");
@@ -105,7 +105,7 @@ pub(crate) fn format_report(data: &ReportData<'_>, last: &str, naming: RunNaming
 /// Returns the report up to its next steps.
 fn format_report_body(data: &ReportData<'_>, last: &str) -> String {
     let paint = Painter::stdout();
-    let verdict = data.checked.word;
+    let verdict = data.checked.verdict;
     let mut text = String::new();
     text.push_str(&format!("{}\n\n", format_headline(data, paint)));
     if data.suggestion.is_some_and(|next| next.goal == SuggestionGoal::NameWorkload) {
@@ -238,7 +238,7 @@ pub(crate) fn format_headline(data: &ReportData<'_>, paint: Painter) -> String {
     let plan = data.plan;
     let hunt_seed = data.dir.and_then(|dir| crate::hunt::FindingMetadata::read(dir)?.seed);
     let seed = paint.bold(&format!("seed 0x{:x}", hunt_seed.unwrap_or(plan.seed)));
-    let label = data.checked.word.label(paint);
+    let label = data.checked.verdict.label(paint);
     let workload = paint.bold(&plan.workload);
     format!("{label}  {workload}  {}  {seed}", describe_cluster(plan))
 }
@@ -557,7 +557,8 @@ fn write_metrics(data: &ReportData<'_>, paint: Painter, out: &mut String) {
         ClockKind::Wall => String::new(),
     };
     row("took", &format!("{seconds:.2} s{hash}"));
-    if let Some(why) = data.real_time_reason.filter(|_| data.checked.word != RunVerdict::NodeError)
+    if let Some(why) =
+        data.real_time_reason.filter(|_| data.checked.verdict != RunVerdict::NodeError)
     {
         row("", &format!("using real time: {}", escape_for_display(why)));
     }
@@ -601,7 +602,7 @@ fn write_fault_warnings(data: &ReportData<'_>, paint: Painter, row: &mut dyn FnM
     let is_simulated_program = plan.clock == ClockKind::Virtual && plan.has_program();
     let has_only_plain_kills =
         checked.faults.contains_key("kill") && !plan.faults().any(|fault| fault.needs_file_hooks());
-    if checked.word == RunVerdict::Held && is_simulated_program && has_only_plain_kills {
+    if checked.verdict == RunVerdict::Held && is_simulated_program && has_only_plain_kills {
         row("", "no kill came within a handler; for that, add kill-between-writes");
     }
 
@@ -657,7 +658,7 @@ fn metric_text(results: &Value, key: &str) -> String {
 /// Returns the first line of `--json` output.
 pub(crate) fn json_start_line(plan: &Plan) -> String {
     let faults: std::collections::BTreeSet<_> =
-        plan.events.iter().map(|event| event.what.as_str()).collect();
+        plan.events.iter().map(|event| event.kind).collect();
     json!({
         "v": 1, "type": "start", "squall": env!("CARGO_PKG_VERSION"), "verb": "test",
         "workload": plan.workload, "seed": format!("0x{:x}", plan.seed), "nodes": plan.nodes,
@@ -669,7 +670,7 @@ pub(crate) fn json_start_line(plan: &Plan) -> String {
 /// Returns the `--json` output in two parts: the leading lines, and the verdict for the last line.
 pub(crate) fn format_json_output(data: &ReportData<'_>) -> (String, serde_json::Value) {
     let ReportData { plan, checked, dir, subcommand, .. } = data;
-    let exit = if stop::is_requested() { INTERRUPTED } else { checked.word.exit_code() };
+    let exit = if stop::is_requested() { INTERRUPTED } else { checked.verdict.exit_code() };
     let mut out = String::new();
     for (finding, count) in &checked.findings {
         let line = json!({
@@ -692,7 +693,7 @@ pub(crate) fn format_json_output(data: &ReportData<'_>) -> (String, serde_json::
     let results: serde_json::Value =
         serde_json::from_str(&checked.results.to_json()).unwrap_or_default();
     let mut line = json!({
-        "v": 1, "type": "verdict", "verb": subcommand, "verdict": checked.word.as_str(),
+        "v": 1, "type": "verdict", "verb": subcommand, "verdict": checked.verdict.as_str(),
         "exit": exit, "workload": plan.workload, "seed": format!("0x{:x}", plan.seed),
         "hash": format!("{:016x}", checked.hash), "promises": promises, "asserts": asserts,
         "faults": checked.faults, "results": results,

@@ -99,7 +99,7 @@ impl<'a> ScreenedTests<'a> {
             && let Some(seed) = self.suspect
         {
             let run = request.run_and_save(&|request| request.generate_plan(seed))?;
-            if run.judged.word != RunVerdict::Held || !request.timing.is_virtual() {
+            if run.judged.verdict != RunVerdict::Held || !request.timing.is_virtual() {
                 return Ok(run);
             }
 
@@ -118,14 +118,14 @@ impl<'a> ScreenedTests<'a> {
         let plan = Arc::new(request.generate_plan(seed));
         if !is_recorded {
             let report = SharedLaunchers::try_run(&plan);
-            return report.is_some_and(|it| check_run(&plan, it).word == RunVerdict::Held);
+            return report.is_some_and(|it| check_run(&plan, it).verdict == RunVerdict::Held);
         }
 
         // An error recurs in the ordinary run, which reports it.
         let Ok(dir) = Store::new(&request.store).create_run(&plan.workload, &run_dir_name()) else {
             return false;
         };
-        let Some(checked) = record(&plan, &dir).filter(|it| it.word == RunVerdict::Held) else {
+        let Some(checked) = record(&plan, &dir).filter(|it| it.verdict == RunVerdict::Held) else {
             dir.abandon();
             return false;
         };

@@ -397,6 +397,7 @@ fn parse_settings_for_nodes(
         concurrency: parse_concurrency(args.concurrency.as_deref(), workload, nodes.len() as u64)?,
         asserts: parse_assertions(args, workload)?,
         knobs: parse_workload_options(args, workload)?,
+        command_names: Vec::new(),
         fixed: std::iter::empty().collect(),
         availability: parse_availability(args.availability.as_deref())?,
         nil_read_is_initial: match nil_read {

@@ -67,7 +67,7 @@ impl Suggestion {
         }
         let named;
         let typed = if request.uses_default_workload {
-            if checked.word != RunVerdict::Held {
+            if checked.verdict != RunVerdict::Held {
                 let command = typed.clone().with_flag("-w", "NAME");
                 return Some(Self {
                     description: WORKLOAD_HINT,
@@ -82,7 +82,7 @@ impl Suggestion {
         } else {
             typed
         };
-        let (description, command) = match checked.word {
+        let (description, command) = match checked.verdict {
             RunVerdict::Held if has_node_bug(checked) => return None,
             RunVerdict::Held => match &request.cluster {
                 // These drivers may not tolerate faults.
@@ -104,12 +104,12 @@ impl Suggestion {
             }
             _ => return None,
         };
-        let goal = if checked.word == RunVerdict::Held {
+        let goal = if checked.verdict == RunVerdict::Held {
             SuggestionGoal::TestFurther
         } else {
             SuggestionGoal::ReachVerdict
         };
-        let hunt = suggest_hunt(typed, request).filter(|_| checked.word == RunVerdict::Held);
+        let hunt = suggest_hunt(typed, request).filter(|_| checked.verdict == RunVerdict::Held);
         let is_possible = |it: &Cluster| !it.is_simulated && it.real_time_reason.is_none();
         let can_simulate = request.cluster.as_ref().is_some_and(is_possible);
         Some(Self { description, command, goal, hunt, can_simulate })

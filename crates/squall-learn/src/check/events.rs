@@ -131,7 +131,7 @@ impl Grader<'_> {
     fn describe_run(&self, at: Option<usize>, run: &DecidingRun) -> StarResult {
         let checked = &run.judged;
         let mut result = StarResult {
-            verdict: checked.word.as_str(),
+            verdict: checked.verdict.as_str(),
             messages_per_request: messages_per_request(checked),
             hash: read_hash(run.dir()),
             can_debug: can_debug(run.dir()),
@@ -139,7 +139,7 @@ impl Grader<'_> {
             logs: read_logs(&run.dir().join("node-logs")),
             ..StarResult::default()
         };
-        if checked.word == RunVerdict::Held {
+        if checked.verdict == RunVerdict::Held {
             let findings = checked.findings.iter().take(FINDINGS_MAX);
             result.warnings = findings.map(|(finding, _)| finding.to_string()).collect();
             return result;

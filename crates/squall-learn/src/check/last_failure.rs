@@ -56,11 +56,11 @@ impl RetryOutcome {
     }
 
     fn new(run: &CheckedRun, exception: Option<String>) -> Self {
-        if run.word == RunVerdict::Held {
+        if run.verdict == RunVerdict::Held {
             return Self::Passed;
         }
         let why = exception.or_else(|| summarize(run));
-        Self::Failed(why.unwrap_or_else(|| run.word.as_str().to_owned()))
+        Self::Failed(why.unwrap_or_else(|| run.verdict.as_str().to_owned()))
     }
 }
 

@@ -119,7 +119,7 @@ impl Grader<'_> {
                 StarOutcome::Busy(why) => return self.report_busy_machine((at, &earned), &why),
             };
             let heading = ("star", Some(at), &*star.title);
-            earned[at] = (decisive.judged.word == RunVerdict::Held).then(|| skipped.is_empty());
+            earned[at] = (decisive.judged.verdict == RunVerdict::Held).then(|| skipped.is_empty());
             // A star that has been shown must survive Ctrl-C.
             self.save_stars(&earned)?;
             print_stdout(&self.format_result(heading, &decisive, &skipped, &earned))?;
@@ -136,13 +136,14 @@ impl Grader<'_> {
             self.publish_saved_faults(&fault_run);
             let heading = ("storm", None, "Your own faults");
             print_stdout(&self.format_result(heading, &fault_run, &SkippedTests::default(), &[]))?;
-            if fault_run.judged.word != RunVerdict::Held {
+            if fault_run.judged.verdict != RunVerdict::Held {
                 (missed, is_storm_missed) = (Some((None, fault_run, None)), true);
                 break;
             }
         }
-        let missed = missed
-            .map(|(at, run, rule)| (run.judged.word, self.explain_with(at, &run, rule.as_ref())));
+        let missed = missed.map(|(at, run, rule)| {
+            (run.judged.verdict, self.explain_with(at, &run, rule.as_ref()))
+        });
         let exit = self.save_and_report_stars(&earned, missed)?;
         if is_storm_missed && !self.args.json {
             print_stdout(

@@ -53,14 +53,14 @@ impl Grader<'_> {
         earned: &[EarnedStar],
     ) -> String {
         let checked = &decisive.judged;
-        let is_held = checked.word == RunVerdict::Held;
+        let is_held = checked.verdict == RunVerdict::Held;
         let stars = at.map_or(0, |at| at + 1);
         let gap = earned.iter().take(stars).position(|it| is_held && *it == Some(false));
         if self.args.json {
             let hint = select_hint(self.metadata, at, decisive);
             return json!({
                 "v": 1, "type": kind,
-                "star": at.map(|at| at + 1), "verdict": checked.word.as_str(),
+                "star": at.map(|at| at + 1), "verdict": checked.verdict.as_str(),
                 "seed": format!("0x{:x}", decisive.plan.seed), "signs": problem_names(checked),
                 "hint": hint.as_ref().map(|(_, text)| text), "hint-key": hint.map(|(key, _)| key),
                 "msgs-per-op": messages_per_request(checked), "why": summarize(checked),
@@ -75,7 +75,7 @@ impl Grader<'_> {
         let paint = Painter::stdout();
         let label = match gap {
             Some(_) => paint.warning(&format!("✓ {PROVISIONAL}")),
-            None => checked.word.label(paint),
+            None => checked.verdict.label(paint),
         };
         let cost =
             messages_per_request(checked).filter(|cost| is_held && gap.is_none() && *cost > 0.0);
@@ -94,7 +94,7 @@ impl Grader<'_> {
         let stars = format_marks(to_count(stars), to_count(gap.unwrap_or(stars)));
         let cost = paint.faint(&cost);
         let mut text = format!("  {stars:<4} {title:<36} {label}{cost}");
-        if checked.word == RunVerdict::Held
+        if checked.verdict == RunVerdict::Held
             && decisive.plan.has_servers()
             && let Some((node, Exception { error, place })) = find_first_exception(decisive)
         {
@@ -104,7 +104,7 @@ impl Grader<'_> {
             text.truncate(text.trim_end().len());
         }
         // A program can earn a star and still have findings.
-        let findings = checked.findings.iter().filter(|_| checked.word == RunVerdict::Held);
+        let findings = checked.findings.iter().filter(|_| checked.verdict == RunVerdict::Held);
         for (finding, _) in findings.take(FINDINGS_MAX) {
             text.push_str(&format!(
                 "\n       {} {}",
@@ -191,7 +191,7 @@ impl Grader<'_> {
         write_rule(&violation.title, &violation.text, &mut text);
         write_conclusion(violation.exception.as_ref(), hint, &mut text);
         if let Some(run) = run {
-            let why = summarize(&run.judged).unwrap_or_else(|| run.judged.word.as_str().into());
+            let why = summarize(&run.judged).unwrap_or_else(|| run.judged.verdict.as_str().into());
             let summary = format!("A run with clients failed too: {}", escape_for_display(&why));
             write_paragraph(2, &summary, &mut text);
             text.push_str(VIEW_ROW);
@@ -348,7 +348,7 @@ impl Grader<'_> {
         let mut text = format_opening(exception.as_ref()) + "\n";
 
         // The clock is irrelevant for a program that does not even start.
-        let matters = missed.judged.word == RunVerdict::Broken
+        let matters = missed.judged.verdict == RunVerdict::Broken
             && !self.metadata.without_library
             && !missed.plan.has_servers();
         if let Some(why) = missed.why_real.as_ref().filter(|_| matters) {
@@ -390,7 +390,7 @@ impl Grader<'_> {
         }
         // The rules of the second star also cover most mistakes that cost the first.
         if at == Some(0)
-            && (missed.judged.word == RunVerdict::Broken || related_rule.is_some())
+            && (missed.judged.verdict == RunVerdict::Broken || related_rule.is_some())
             && self.star_rules(0).is_some()
             && !self.is_unchanged_starter()
             && !debugging::is_exercise_dir(&self.location.dir)
@@ -450,7 +450,7 @@ pub(super) fn messages_per_request(checked: &CheckedRun) -> Option<f64> {
 fn last_line_before_exit(checked: &CheckedRun) -> Option<&str> {
     let (exit, _) = checked.findings.iter().find(|(finding, _)| finding.code == "SQ06")?;
     let line = exit.raw.lines().map(str::trim).rfind(|line| !line.is_empty());
-    line.filter(|_| checked.word == RunVerdict::NodeError)
+    line.filter(|_| checked.verdict == RunVerdict::NodeError)
 }
 
 /// Returns the engine of a run of simulated servers.

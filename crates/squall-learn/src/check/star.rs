@@ -41,7 +41,7 @@ impl Star {
         if main.has_skipped_seeds() {
             skipped.runs.clone_from(&main.why_real);
         }
-        if main.judged.word != RunVerdict::Held {
+        if main.judged.verdict != RunVerdict::Held {
             // Other threads may have begun the further tests.
             rules::take_skipped_invariants();
             return Ok((0, main));
@@ -58,7 +58,7 @@ impl Star {
 
             ticker.begin_run(index, tests.len());
             let further = screened.deciding_run(index)?;
-            if further.judged.word != RunVerdict::Held {
+            if further.judged.verdict != RunVerdict::Held {
                 return Ok((index, further));
             } else if further.has_skipped_seeds() {
                 skipped.runs = further.why_real;

@@ -79,7 +79,7 @@ impl Grader<'_> {
                 }
             }
         };
-        if main.judged.word != RunVerdict::Held {
+        if main.judged.verdict != RunVerdict::Held {
             self.remember_failure(at, FailedTest::Run { index, seed: main.plan.seed });
             return self.diagnose(main, &under_test, at, ticker);
         }
@@ -116,7 +116,7 @@ impl Grader<'_> {
         ticker: &StatusTicker,
     ) -> Result<StarOutcome, Failure> {
         let is_livelock = run.judged.livelock().is_some();
-        let is_precise = run.judged.word == RunVerdict::NodeError && !is_livelock
+        let is_precise = run.judged.verdict == RunVerdict::NodeError && !is_livelock
             || find_first_exception(&run).is_some()
             || broken_invariant(&run.judged).is_some();
         // The lesson's text explains the starter's run, and a hidden bug must stay hidden.

@@ -54,14 +54,14 @@ impl DebuggedFailure {
     pub(super) fn retry(&self) -> Result<RetryResult, Failure> {
         let Some(dir) = &self.run else { return retry_rule() };
         let run = DecidingRun::replay(dir)?;
-        if run.judged.word == RunVerdict::Held {
+        if run.judged.verdict == RunVerdict::Held {
             return Ok(RetryResult::Passed);
         }
 
         let exception = find_first_exception(&run).map(|(_, it)| it.to_string());
         let why = exception.or_else(|| summarize(&run.judged));
         let why =
-            why.unwrap_or_else(|| format!("The verdict is now: {}.", run.judged.word.as_str()));
+            why.unwrap_or_else(|| format!("The verdict is now: {}.", run.judged.verdict.as_str()));
         // A run that a syntax error has cut short must not replace the one that shows the bug.
         let has_started = !run.judged.history.events.is_empty();
         let failure = Self::from_run(run.dir().canonicalize()?).filter(|_| has_started);

@@ -10,7 +10,7 @@ use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{Painter, escape_for_display, print_stdout, write_paragraph};
 use squall_terminal::stop;
 use squall_workbench::RunVerdict;
-use squall_world::real::REDEPLOY_FAULT;
+use squall_workbench::server_faults::REDEPLOY;
 
 use super::COMPOSE_FILE;
 use super::container_files::supplies_compose_file;
@@ -55,11 +55,11 @@ pub(crate) fn check_containers(grader: &Grader<'_>) -> Result<u8, Failure> {
     let heading = ("containers", None, FAULTS_TITLE);
     print_stdout(&grader.format_result(heading, &decisive, &SkippedTests::default(), &[]))?;
     if !args.json {
-        print_stdout(&match decisive.judged.word {
+        print_stdout(&match decisive.judged.verdict {
             RunVerdict::Held => {
                 "\n  Your service is deployed. To stop it: docker compose down".to_owned()
             }
-            RunVerdict::Broken if decisive.judged.faults.contains_key(REDEPLOY_FAULT) => {
+            RunVerdict::Broken if decisive.judged.faults.contains_key(REDEPLOY) => {
                 let mut text = grader.explain_failure(None, &decisive) + "\n\n";
                 write_paragraph(2, VOLUME_HINT, &mut text);
                 text
@@ -67,7 +67,7 @@ pub(crate) fn check_containers(grader: &Grader<'_>) -> Result<u8, Failure> {
             _ => grader.explain_failure(None, &decisive),
         })?;
     }
-    Ok(decisive.judged.word.exit_code())
+    Ok(decisive.judged.verdict.exit_code())
 }
 
 /// Checks that the lesson has containers, and that the learner has their Compose file.

@@ -167,7 +167,7 @@ impl Service {
             skipped.layer_reason =
                 skipped.layer_reason.take().or_else(|| self.engine.take_layer_reason());
             hide_irrelevant_findings(&mut decisive);
-            if decisive.judged.word != RunVerdict::Held
+            if decisive.judged.verdict != RunVerdict::Held
                 || index + 1 == runs.len()
                 || stop::is_requested()
             {

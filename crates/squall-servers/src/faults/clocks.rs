@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use serde_json::Value;
 use squall_machines::{Clock, Machines, Simulation};
+use squall_world::faults::FaultKind;
 use squall_world::{EventPlan, Plan};
 use tokio::time::Instant;
 
 use super::FaultEffects;
 
-pub(crate) const CLOCK_SKEW: &str = "clock-skew";
 /// libfaketime reads the clock while a program starts, even if the program itself never does.
 const STARTUP_TIME: Duration = Duration::from_millis(300);
 
@@ -40,9 +40,9 @@ struct Skew {
 
 impl Clocks {
     pub(crate) fn create(plan: &Plan, machines: &Machines) -> io::Result<Self> {
-        let events = plan.events.iter().filter(|event| event.what == CLOCK_SKEW);
+        let events = plan.events.iter().filter(|event| event.kind == FaultKind::ClockSkew);
         let names: Vec<_> =
-            events.filter_map(|it| it.words.get("nodes")?.as_array()).flatten().collect();
+            events.filter_map(|it| it.parameters.get("nodes")?.as_array()).flatten().collect();
         let is_skewed = |node: &usize| names.iter().any(|name| **name == plan.nodes[*node]);
         let create = |node| {
             let clock = match machines.simulation() {
@@ -70,7 +70,7 @@ impl Clocks {
     pub(super) fn begin_skew(&mut self, node: usize, event: &EventPlan, effects: &FaultEffects) {
         effects.record(event.id, false);
         let Some(skewed) = self.0.get_mut(&node) else { return };
-        let number = |name| event.words.get(name).and_then(Value::as_i64).unwrap_or(0);
+        let number = |name| event.parameters.get(name).and_then(Value::as_i64).unwrap_or(0);
         let (offset_us, rate_ppm) = (number("offset_us"), number("rate_ppm"));
         skewed.record_effects(effects);
         skewed.skews.insert(event.id, Skew { offset_us, rate_ppm, started_at: Instant::now() });

@@ -6,7 +6,6 @@ use std::time::Duration;
 use serde_json::Value;
 use squall_machines::{CrashPoint, FileOperation};
 use squall_node::Random;
-use squall_world::faults::Fault;
 
 use super::Nemesis;
 
@@ -26,22 +25,21 @@ const OPERATIONS_MAX: u64 = 6;
 impl Nemesis {
     /// Starts the kill if the latest fault asks for one. Returns whether it does.
     pub(super) fn kill_at_crash_point(&mut self, node: usize, loses_power: bool) -> bool {
-        let event =
-            self.latest_fault.as_ref().filter(|it| it.fault().is_some_and(Fault::needs_file_hooks));
+        let event = self.latest_fault.as_ref().filter(|it| it.fault().needs_file_hooks());
         // A server that has crashed by itself is not running any more.
         let event = event.filter(|_| self.connector.restarts.incarnation(node).is_some());
         let Some((event, simulation)) = event.zip(self.connector.machines.simulation().cloned())
         else {
             return false;
         };
-        let name = event.words.get("operation").and_then(Value::as_str);
+        let name = event.parameters.get("operation").and_then(Value::as_str);
         let kind = OPERATIONS.iter().find(|it| Some(it.0) == name).unwrap_or(&OPERATIONS[0]).1;
         let most = if kind == FileOperation::Rename { 1 } else { OPERATIONS_MAX };
         let drawn = 1 + Random::new(self.damage_seed(event.id, node)).below(most);
-        let count = event.words.get("after").and_then(Value::as_u64);
-        let point = match event.words.get("point").and_then(Value::as_str) {
+        let count = event.parameters.get("after").and_then(Value::as_u64);
+        let point = match event.parameters.get("point").and_then(Value::as_str) {
             Some(name) => CrashPoint::Named(count.unwrap_or(1), name.to_owned()),
-            None if event.words.contains_key("sent") => CrashPoint::AfterSending,
+            None if event.parameters.contains_key("sent") => CrashPoint::AfterSending,
             None => CrashPoint::After(count.unwrap_or(drawn), kind),
         };
         let verb = if loses_power { "lost power" } else { "killed" };

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use squall_machines::DiskFailure;
-use squall_world::real::{DISK_ERROR_FAULT, DISK_FULL_FAULT};
+use squall_world::faults::FaultKind;
 
 use super::Nemesis;
 
@@ -23,9 +23,9 @@ impl Nemesis {
             return false;
         };
         // Only a reboot reveals the pages that a failed sync has dropped.
-        let (failure, reboots) = match &*event.what {
-            DISK_ERROR_FAULT => (DiskFailure::Errors, true),
-            DISK_FULL_FAULT => (DiskFailure::Full, false),
+        let (failure, reboots) = match event.kind {
+            FaultKind::DiskError => (DiskFailure::Errors, true),
+            FaultKind::DiskFull => (DiskFailure::Full, false),
             _ => return false,
         };
         let id = event.id;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use squall_clients::Protocol;
 use squall_world::EventPlan;
-use squall_world::real::COMMAND_FAULT;
+use squall_world::faults::FaultKind;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -63,23 +63,28 @@ impl LeaderTracker {
     /// returns an event that does nothing.
     pub(crate) fn retarget_to_leader(&self, event: &EventPlan) -> Option<EventPlan> {
         let mut state = self.state();
-        let mut words = Value::Object(event.words.clone());
-        let blocked = words["blocked"].as_object().and_then(|it| it.keys().next().cloned());
-        let listed = words["nodes"][0].as_str().or(words["groups"][0][0].as_str());
+        let mut parameters = Value::Object(event.parameters.clone());
+        let blocked = parameters["blocked"].as_object().and_then(|it| it.keys().next().cloned());
+        let listed = parameters["nodes"][0].as_str().or(parameters["groups"][0][0].as_str());
         let target = listed.map(str::to_owned).or(blocked);
         let leader = target.as_ref().and_then(|target| state.choose_leader(target)).cloned();
         let (Some(target), Some(leader)) = (target.clone(), leader) else {
             state.missed.push(event.id);
-            let words =
+            let parameters =
                 json!({ "kind": "one", "nodes": [target?], "name": "" }).as_object()?.clone();
-            return Some(EventPlan { what: COMMAND_FAULT.to_owned(), words, ..event.clone() });
+            return Some(EventPlan { kind: FaultKind::Command, parameters, ..event.clone() });
         };
         for key in ["nodes", "groups", "blocked"] {
-            words.get_mut(key).into_iter().for_each(|names| swap_names(names, [&target, &leader]));
+            parameters
+                .get_mut(key)
+                .into_iter()
+                .for_each(|names| swap_names(names, [&target, &leader]));
         }
         // The leaders of several shards take turns.
         state.claimants.rotate_right(1);
-        state.retargeted.push(EventPlan { words: words.as_object()?.clone(), ..event.clone() });
+        state
+            .retargeted
+            .push(EventPlan { parameters: parameters.as_object()?.clone(), ..event.clone() });
         state.retargeted.last().cloned()
     }
 

@@ -18,14 +18,10 @@ use serde_json::Value;
 use squall_machines::{Change, Damage};
 use squall_node::draw_key;
 use squall_world::EventPlan;
-use squall_world::faults::{self, Fault};
-use squall_world::real::{
-    BIT_FLIP_FAULT, COMMAND_FAULT, LOSE_RESPONSE_FAULT, REDEPLOY_FAULT, RESET_FAULT, STALL_FAULT,
-    STALL_SYNC_FAULT, TRUNCATE_FAULT,
-};
+use squall_world::faults::FaultKind;
 use tokio::time::timeout;
 
-pub(crate) use self::clocks::{CLOCK_SKEW, Clocks};
+pub(crate) use self::clocks::Clocks;
 pub(crate) use self::lost_responses::LostResponses;
 use self::sent_commands::SentCommands;
 use crate::logs::Logs;
@@ -85,34 +81,39 @@ impl Nemesis {
         if begins {
             self.latest_fault = Some(event.clone());
         }
-        let names = event.words.get("nodes").and_then(Value::as_array).into_iter().flatten();
+        let names = event.parameters.get("nodes").and_then(Value::as_array).into_iter().flatten();
         let all = &self.connector.config.plan.nodes;
         let nodes: Vec<_> = names.filter_map(|it| all.iter().position(|name| it == name)).collect();
         for node in nodes {
-            match (event.what.as_str(), begins) {
-                (BIT_FLIP_FAULT, false) => self.damage_disk(node, event.id, Damage::BitFlip),
-                (TRUNCATE_FAULT, false) => self.damage_disk(node, event.id, Damage::Truncation),
-                (COMMAND_FAULT, _) => self.run_command(node, event, begins),
-                (LOSE_RESPONSE_FAULT, _) => {
+            match (event.kind, begins) {
+                (FaultKind::BitFlip, false) => self.damage_disk(node, event.id, Damage::BitFlip),
+                (FaultKind::Truncate, false) => {
+                    self.damage_disk(node, event.id, Damage::Truncation)
+                }
+                (FaultKind::Command, _) => self.run_command(node, event, begins),
+                (FaultKind::LoseResponse, _) => {
                     self.connector.lost_responses.set_active((node, event.id), begins);
                 }
-                (REDEPLOY_FAULT, true) => self.redeploy(node),
-                (RESET_FAULT, true) => {
+                (FaultKind::Redeploy, true) => self.redeploy(node),
+                (FaultKind::Reset, true) => {
                     let simulation = self.connector.machines.simulation();
                     self.effects
                         .record(event.id, simulation.is_some_and(|it| it.reset_connections(node)));
                 }
-                (STALL_FAULT | STALL_SYNC_FAULT, true) => self.begin_stall(node, event),
-                (STALL_FAULT | STALL_SYNC_FAULT, false) => self.end_stall(node, event.id),
-                (CLOCK_SKEW, true) => self.clocks.begin_skew(node, event, &self.effects),
-                (CLOCK_SKEW, false) => self.clocks.end_skew(node, event.id, &self.effects),
+                (FaultKind::Stall | FaultKind::StallSync, true) => self.begin_stall(node, event),
+                (FaultKind::Stall | FaultKind::StallSync, false) => self.end_stall(node, event.id),
+                (FaultKind::ClockSkew, true) => self.clocks.begin_skew(node, event, &self.effects),
+                (FaultKind::ClockSkew, false) => {
+                    self.clocks.end_skew(node, event.id, &self.effects)
+                }
                 _ => {}
             }
         }
         // Kills and pauses are marked when they take effect.
-        if !["kill", "pause"].contains(&event.what.as_str()) {
-            let (phase, words) = (if begins { "begins" } else { "ends" }, describe_fault(event));
-            self.logs.append_marker_to_all(&format!("{} {phase}: {words}", event.what));
+        if !matches!(event.kind, FaultKind::Kill | FaultKind::Pause) {
+            let (phase, description) =
+                (if begins { "begins" } else { "ends" }, describe_fault(event));
+            self.logs.append_marker_to_all(&format!("{} {phase}: {description}", event.kind));
         }
     }
 
@@ -155,12 +156,13 @@ impl Nemesis {
 
     fn cut_power(&mut self, node: usize) {
         self.connector.restarts.set_incarnation(node, None);
-        let (id, what) = self.latest_fault.as_ref().map_or((0, ""), |it| (it.id, &it.what));
-        let tear =
-            faults::find(what).is_some_and(Fault::tears_writes).then(|| self.damage_seed(id, node));
+        let latest = self.latest_fault.as_ref();
+        let id = latest.map_or(0, |event| event.id);
+        let is_torn = latest.is_some_and(|event| event.fault().tears_writes());
+        let tear = is_torn.then(|| self.damage_seed(id, node));
         let (machines, logs) = (Rc::clone(&self.connector.machines), Rc::clone(&self.logs));
         let effects = self.effects.clone();
-        let writes = self.latest_fault.as_ref().and_then(|it| it.words.get("after")?.as_u64());
+        let writes = self.latest_fault.as_ref().and_then(|it| it.parameters.get("after")?.as_u64());
         self.connector.queues.push(node, async move {
             let has_effect = match machines.simulation().zip(writes) {
                 Some((simulation, writes)) => simulation.cut_power_after(node, tear, writes).await,
@@ -189,15 +191,16 @@ impl Nemesis {
 
     /// Runs one half of a command from the cluster file. It counts only if both halves succeed.
     fn run_command(&mut self, node: usize, event: &EventPlan, begins: bool) {
-        if begins && event.words.get("restart") == Some(&true.into()) {
+        if begins && event.parameters.get("restart") == Some(&true.into()) {
             self.apply_change(node, Change::Kill { loses_power: false });
         }
-        if event.words.get("remove") == Some(&true.into()) {
+        if event.parameters.get("remove") == Some(&true.into()) {
             self.logs.damaged.borrow_mut().insert(node);
         }
         let (connector, logs) = (self.connector.clone(), Rc::clone(&self.logs));
         let (id, effects) = (event.id, self.effects.clone());
-        let name = event.words.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
+        let name =
+            event.parameters.get("name").and_then(Value::as_str).unwrap_or_default().to_owned();
         if let Some(command) = connector.config.file.commands.get(&name)
             && command.is_sent
         {
@@ -243,8 +246,9 @@ impl Nemesis {
 
 /// Formats the targets and parameters of a fault.
 fn describe_fault(event: &EventPlan) -> String {
-    let words = event.words.iter().filter(|(key, value)| *key != "kind" && !value.is_boolean());
-    words
+    let parameters =
+        event.parameters.iter().filter(|(key, value)| *key != "kind" && !value.is_boolean());
+    parameters
         .map(|(key, value)| format!("{key} {value}").replace('"', ""))
         .collect::<Vec<_>>()
         .join(", ")

@@ -11,7 +11,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use squall_clients::{MALFORMED_REPLY_CODE, PROBE_CLIENT};
-use squall_world::real::COMMAND_FAULT;
+use squall_world::faults::FaultKind;
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
@@ -97,7 +97,7 @@ impl SentCommands {
             delivery.report(&format!("{text} was not acknowledged before the final requests"));
 
             let events = &delivery.connector.config.plan.events;
-            let has_other_faults = events.iter().any(|event| event.what != COMMAND_FAULT);
+            let has_other_faults = events.iter().any(|event| event.kind != FaultKind::Command);
             let may_be_delayed = has_other_faults && is_recovering;
             if since.elapsed() >= COMPLETION_TIME_MAX && !may_be_delayed {
                 delivery.effects.record_failure(delivery.id);

@@ -1,10 +1,10 @@
 //! Spares single servers some kinds of fault.
 
 use serde_json::Value;
-use squall_world::faults::Family;
+use squall_world::faults::{Family, FaultKind};
 use squall_world::{EventPlan, Plan};
 
-use super::server_faults::{POWER, TORN_WRITE, family, set_leader_faults};
+use super::server_faults::{POWER, set_leader_faults};
 
 /// Pairs of a node and a kind of fault from which it is exempt.
 #[derive(Clone, Debug, Default)]
@@ -49,17 +49,17 @@ impl Exemptions {
 }
 
 fn is_of_kind(event: &EventPlan, kind: &str) -> bool {
-    let word = |name| event.words.get(name).unwrap_or(&Value::Null);
+    let word = |name| event.parameters.get(name).unwrap_or(&Value::Null);
     match kind {
         Exemptions::ALL => true,
         "kill" => {
             use Family::{Corruption, Crash, DiskFailure};
-            matches!(family(&event.what), Crash | Corruption | DiskFailure)
+            matches!(event.fault().family, Crash | Corruption | DiskFailure)
                 || word("restart") == true
         }
-        POWER => word("power") == true || event.what == TORN_WRITE,
-        "partition" => family(&event.what) == Family::Partition,
-        _ => event.what == kind || word("name") == kind,
+        POWER => word("power") == true || event.kind == FaultKind::TornWrite,
+        "partition" => event.fault().family == Family::Partition,
+        _ => event.kind.name() == kind || word("name") == kind,
     }
 }
 
@@ -72,18 +72,18 @@ fn remove_nodes(event: &mut EventPlan, exempt: &[&str], all: &[String]) -> bool 
         })
     };
 
-    if event.words.get("kind").is_some_and(|kind| kind == "all") {
-        event.words.insert("kind".to_owned(), "subset".into());
+    if event.parameters.get("kind").is_some_and(|kind| kind == "all") {
+        event.parameters.insert("kind".to_owned(), "subset".into());
     }
 
     // A node that is on no side of a partition can reach all sides.
-    if let Some(Value::Array(groups)) = event.words.get_mut("groups") {
+    if let Some(Value::Array(groups)) = event.parameters.get_mut("groups") {
         groups.retain_mut(has_others);
         groups.len() > 1
-    } else if let Some(Value::Object(blocked)) = event.words.get_mut("blocked") {
+    } else if let Some(Value::Object(blocked)) = event.parameters.get_mut("blocked") {
         blocked.retain(|node, sources| !exempt.contains(&node.as_str()) && has_others(sources));
         !blocked.is_empty()
     } else {
-        has_others(event.words.entry("nodes").or_insert_with(|| all.into()))
+        has_others(event.parameters.entry("nodes").or_insert_with(|| all.into()))
     }
 }

@@ -5,16 +5,28 @@ use squall_collections::sort;
 use squall_node::Random;
 use squall_terminal::exit::Failure;
 use squall_terminal::suggestions::unknown_name_message;
-use squall_world::faults::{self, Family, Fault, OnServers, Property};
-use squall_world::real::COMMAND_FAULT;
+use squall_world::faults::FaultKind::{
+    Command, Kill, KillBetweenWrites, Partition, PartitionOneWay, TornWrite,
+};
+use squall_world::faults::{self, Family, Fault, FaultKind, OnServers, Property};
 use squall_world::{EventPlan, Plan};
 
 pub use super::exemptions::Exemptions;
+use super::generate::requested_name;
+use super::settings::Settings;
 
 /// For real servers, the name of a kill with power loss, which they have as a separate fault.
 pub const POWER: &str = "power";
-pub const TORN_WRITE: &str = "torn-write";
-pub const KILL_BETWEEN_WRITES: &str = "kill-between-writes";
+
+// Hunts on servers select faults by name, because a cluster file can define its own.
+pub const LOSE_RESPONSE: &str = FaultKind::LoseResponse.name();
+pub const REDEPLOY: &str = FaultKind::Redeploy.name();
+pub const RESET: &str = FaultKind::Reset.name();
+pub const STALL: &str = FaultKind::Stall.name();
+pub const STALL_SYNC: &str = FaultKind::StallSync.name();
+pub const TORN_WRITE: &str = TornWrite.name();
+pub const KILL_BETWEEN_WRITES: &str = KillBetweenWrites.name();
+
 /// The suffix of a fault that is aimed at the current leader.
 pub const LEADER_SUFFIX: &str = "-leader";
 
@@ -50,8 +62,7 @@ impl CustomFaults {
 
     /// Returns the names of all faults for these servers, including the built-in ones.
     pub fn all_names(&self) -> Vec<&str> {
-        let is_named =
-            |it: &&Fault| it.on_servers() != OnServers::Unsupported && it.name != COMMAND_FAULT;
+        let is_named = |it: &&Fault| it.on_servers != OnServers::Unsupported && it.kind != Command;
         let built_in = faults::all().filter(is_named).map(|fault| fault.name);
         let built_in = built_in.filter(|name| !self.defines(name));
         built_in.chain([POWER]).chain(self.0.iter().map(|(name, ..)| name.as_str())).collect()
@@ -85,52 +96,67 @@ impl CustomFaults {
     pub fn build_event(&self, name: &str, nodes: &[String], all: &[String]) -> EventPlan {
         let others: Vec<_> = all.iter().filter(|node| !nodes.contains(node)).collect();
         let command = self.0.iter().find(|(command, ..)| command == name);
-        let (what, mut words) = match (name, command) {
-            (_, Some((_, restart, remove))) => (
-                COMMAND_FAULT,
-                json!({ "nodes": nodes, "name": name, "restart": restart, "remove": remove }),
-            ),
-            ("partition", _) => (name, json!({ "groups": [nodes, others] })),
-            ("partition-one-way", _) => {
-                let blocked = nodes.iter().map(|node| (node.clone(), json!(others)));
-                (name, json!({ "blocked": blocked.collect::<Map<_, _>>() }))
+        let kind = find(name).filter(|_| command.is_none()).map_or(Command, |fault| fault.kind);
+        let mut parameters = match kind {
+            Command => {
+                let (restart, remove) = command.map_or((false, false), |it| (it.1, it.2));
+                json!({ "nodes": nodes, "name": name, "restart": restart, "remove": remove })
             }
-            ("kill" | POWER, _) => ("kill", json!({ "nodes": nodes, "power": name == POWER })),
-            (TORN_WRITE, _) => (name, json!({ "nodes": nodes, "power": true })),
-            (KILL_BETWEEN_WRITES, _) => (name, json!({ "nodes": nodes, "power": false })),
-            _ if on_servers(name) == OnServers::Link => {
+            Partition => json!({ "groups": [nodes, others] }),
+            PartitionOneWay => {
+                let blocked = nodes.iter().map(|node| (node.clone(), json!(others)));
+                json!({ "blocked": blocked.collect::<Map<_, _>>() })
+            }
+            Kill => json!({ "nodes": nodes, "power": name == POWER }),
+            TornWrite => json!({ "nodes": nodes, "power": true }),
+            KillBetweenWrites => json!({ "nodes": nodes, "power": false }),
+            _ if kind.fault().on_servers == OnServers::Link => {
                 let ends = nodes.iter().zip(nodes.iter().rev());
                 let blocked = ends.map(|(node, other)| (node.clone(), json!([other])));
-                (name, json!({ "blocked": blocked.collect::<Map<_, _>>() }))
+                json!({ "blocked": blocked.collect::<Map<_, _>>() })
             }
-            _ => (name, json!({ "nodes": nodes })),
+            _ => json!({ "nodes": nodes }),
         };
-        words["kind"] = match nodes.len() {
+        parameters["kind"] = match nodes.len() {
             1 => "one",
             count if count == all.len() => "all",
             _ => "subset",
         }
         .into();
-        let words = words.as_object().cloned().unwrap_or_default();
-        EventPlan { what: what.to_owned(), words, ..EventPlan::at(0, 0) }
+        let parameters = parameters.as_object().cloned().unwrap_or_default();
+        EventPlan { parameters, ..EventPlan::at(kind, 0, 0) }
     }
 
-    /// Completes the events that [`find_generator`] has drawn for the faults in `names`.
+    /// Makes the generator draw events for the faults in `names`; see [`Self::fill_in_events`].
+    pub fn request(&self, names: &[String], settings: &mut Settings) {
+        settings.faults.clear();
+        settings.command_names.clear();
+        for name in names {
+            let built_in = find(name).filter(|_| !self.defines(name));
+            settings.faults.push(built_in.unwrap_or(Command.fault()));
+            if built_in.is_none() {
+                settings.command_names.push(name.clone());
+            }
+        }
+    }
+
+    /// Completes the events that the generator has drawn for the faults in `names`.
     pub fn fill_in_events(&self, plan: &mut Plan, names: &[String]) {
         let is_requested = |name: &str| names.iter().any(|fault| fault == name);
         // If both are requested, power losses and plain kills alternate.
-        for (nth, kill) in plan.events.iter_mut().filter(|it| it.what == "kill").enumerate() {
+        for (nth, kill) in plan.events.iter_mut().filter(|it| it.kind == Kill).enumerate() {
             let power = is_requested(POWER) && (!is_requested("kill") || nth % 2 == 0);
-            kill.words.insert("power".to_owned(), power.into());
+            kill.parameters.insert("power".to_owned(), power.into());
         }
         let targets: Vec<_> = plan.nodes.iter().filter(|it| plan.is_target(it)).cloned().collect();
-        for event in plan.events.iter_mut().filter(|it| family(&it.what) == Family::LostResponse) {
-            event.words = self.build_event(&event.what, &targets, &plan.nodes).words;
+        for event in plan.events.iter_mut().filter(|it| it.fault().family == Family::LostResponse) {
+            event.parameters =
+                self.build_event(event.kind.name(), &targets, &plan.nodes).parameters;
         }
         let (victims, mut aimed) = (corruptible_nodes(plan), Vec::new());
         for event in &mut plan.events {
-            let (name, id) = (event.what.clone(), event.id);
-            let drawn = event.words.get("nodes").and_then(|nodes| nodes[0].as_str());
+            let (name, id) = (requested_name(event).to_owned(), event.id);
+            let drawn = event.parameters.get("nodes").and_then(|nodes| nodes[0].as_str());
             let victim =
                 || victims.iter().cycle().nth(usize::try_from(id).ok()?).map(String::as_str);
             let target = if self.is_permanent(&name) { victim() } else { drawn };
@@ -164,7 +190,7 @@ pub(crate) fn set_leader_faults(plan: &mut Plan, ids: &[u64]) {
 /// Looks up a built-in fault that servers support. `power` is a `kill`.
 fn find(name: &str) -> Option<&'static Fault> {
     let fault = faults::find(if name == POWER { "kill" } else { name })?;
-    (fault.on_servers() != OnServers::Unsupported).then_some(fault)
+    (fault.on_servers != OnServers::Unsupported).then_some(fault)
 }
 
 /// Returns whether the built-in fault with this name has a property.
@@ -177,11 +203,11 @@ pub fn has(name: &str, property: Property) -> bool {
 
 /// Returns the family of the fault with this name, which is not aimed at the leader.
 pub fn family(name: &str) -> Family {
-    find(name).map_or(Family::Command, Fault::family)
+    find(name).map_or(Family::Command, |fault| fault.family)
 }
 
 pub fn on_servers(name: &str) -> OnServers {
-    find(name).map_or(OnServers::Nodes, Fault::on_servers)
+    find(name).map_or(OnServers::Nodes, |fault| fault.on_servers)
 }
 
 pub fn is_corruption_fault(name: &str) -> bool {
@@ -195,13 +221,4 @@ pub(crate) fn corruptible_nodes(plan: &Plan) -> Vec<String> {
     Random::new(plan.seed).shuffle(&mut nodes);
     nodes.truncate(nodes.len().saturating_sub(1) / 2);
     nodes
-}
-
-/// Returns the fault that draws random events for a name. See [`CustomFaults::fill_in_events`].
-pub fn find_generator(name: &str) -> Option<&'static Fault> {
-    find(name).or_else(|| {
-        // The generator needs a static value. There are only a few of these in a process.
-        let name = String::leak(name.to_owned());
-        Some(Box::leak(Box::new(Fault { name, ..*faults::find(TORN_WRITE)? })))
-    })
 }

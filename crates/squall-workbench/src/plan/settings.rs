@@ -38,6 +38,9 @@ pub struct Settings {
     pub dist: Shape,
     /// The kinds of fault to inject.
     pub faults: Vec<&'static Fault>,
+    /// The name of each `command` in `faults`, in order. Only real servers have them: they are the
+    /// faults that a cluster file defines, and those that are aimed at the leader.
+    pub command_names: Vec<String>,
     /// Mean time between starting and ending faults in ms, or [`Settings::NO_FAULT_INTERVAL`].
     pub fault_interval_ms: u64,
     /// The topology that the workload sends to the nodes.
@@ -146,6 +149,7 @@ impl Settings {
             latency_ms: 0,
             dist: Shape::Constant,
             faults: Vec::new(),
+            command_names: Vec::new(),
             fault_interval_ms: 1_000,
             topology: &TOPOLOGIES[0],
             concurrency: workload.concurrency_per_node * 5,

@@ -3,7 +3,6 @@
 use squall_check::consistency::Model;
 use squall_workload::servers;
 use squall_workload::topology::TOPOLOGIES;
-use squall_world::faults::Fault;
 use squall_world::operations::check_name;
 use squall_world::{EventPlan, Plan, Shape, Twins};
 
@@ -157,7 +156,7 @@ fn find_unknown_model<'l>(
 /// observe.
 fn check_trigger(plan: &Plan, knobs: &Knobs, event: &EventPlan) -> Result<(), RunError> {
     let Some(when) = &event.when else { return Ok(()) };
-    if event.fault().is_some_and(Fault::waits_for_write) {
+    if event.fault().waits_for_write() {
         return Ok(());
     }
     let is_inside = when.note.is_some() || when.write.is_some();

@@ -35,8 +35,7 @@ pub(crate) fn build_history(plan: &Plan, recorded: &[HistoryRecord], end: &End) 
             RecordKind::Life { .. } | RecordKind::Edited { .. } => {}
             RecordKind::Fault { event, begins, .. } => {
                 for value in nemesis_values(plan, *event, *begins) {
-                    let fault = plan.events[*event].fault();
-                    let names = fault.map_or(("begin", "end"), |fault| fault.ops);
+                    let names = plan.events[*event].fault().ops;
                     let f = if *begins { names.0 } else { names.1 };
                     let mut event = Event::new(Kind::Info, Process::NEMESIS, f, value);
                     event.time = entry.time_ns;
@@ -92,12 +91,12 @@ fn to_client_exception(error: Option<&Value>) -> Option<Value> {
 /// invocation and the completion.
 fn nemesis_values(plan: &Plan, event: usize, begins: bool) -> [Value; 2] {
     let event = &plan.events[event];
-    let Some(fault) = event.fault() else { return [Value::Nil, Value::Nil] };
+    let fault = event.fault();
     if !begins {
         return [Value::Nil, Value::keyword(fault.ended)];
     }
-    let words = serde_json::Value::Object(event.words.clone());
-    let kind = Value::keyword((fault.kind)(&words));
+    let parameters = serde_json::Value::Object(event.parameters.clone());
+    let kind = Value::keyword((fault.describe)(&parameters));
     let of = |name: &str| squall_world::node_id(&plan.nodes, name);
     let done = match event.to_action(&of) {
         Ok(faults::FaultAction::Cut(cuts)) => {
@@ -109,13 +108,9 @@ fn nemesis_values(plan: &Plan, event: usize, begins: bool) -> [Value; 2] {
             let map = blocked.into_iter().map(|(node, from)| (node, Value::set(from)));
             Value::list([Value::keyword("isolated"), Value::map(map)])
         }
-        Ok(
-            faults::FaultAction::Down { nodes, .. }
-            | faults::FaultAction::Pause(nodes)
-            | faults::FaultAction::Disk { nodes, .. }
-            | faults::FaultAction::Skew { nodes, .. }
-            | faults::FaultAction::Disturb(faults::NetworkFault { nodes, .. }),
-        ) => nodes.iter().map(|id| Value::str(plan.nodes[id.index()].as_str())).collect(),
+        Ok(action) => {
+            action.nodes().iter().map(|id| Value::str(plan.nodes[id.index()].as_str())).collect()
+        }
         Err(_) => Value::Nil,
     };
     [kind, done]

@@ -66,9 +66,9 @@ fn summarize_traffic(
     let signs = words.iter().filter(|(_, uses)| is_sign(uses));
     let sign = signs.max_by_key(|(_, uses)| uses.count);
     TrafficSummary {
-        words: words.keys().cloned().collect(),
+        message_types: words.keys().cloned().collect(),
         leader: sign.map(|(name, uses)| LeaderMessage {
-            word: name.clone(),
+            message_type: name.clone(),
             elected_us: uses.first_ns / 1_000,
         }),
     }

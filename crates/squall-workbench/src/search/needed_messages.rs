@@ -76,7 +76,7 @@ impl<'a> MessageTester<'a> {
     pub(crate) fn passes_without(&mut self, messages: &[MessageKey]) -> Option<bool> {
         let plan = Arc::new(without_messages(self.plan, messages));
         let checked = run(self.take_replay()?, &plan)?;
-        let has_failed = matches!(checked.word, RunVerdict::Broken | RunVerdict::NodeError);
+        let has_failed = matches!(checked.verdict, RunVerdict::Broken | RunVerdict::NodeError);
         (!self.stop.load(Ordering::Relaxed)).then_some(!has_failed)
     }
 

@@ -26,7 +26,7 @@ pub struct SeedResult {
     /// The seed.
     pub seed: u64,
     /// The verdict.
-    pub word: RunVerdict,
+    pub verdict: RunVerdict,
     /// The rolling hash of all events.
     pub hash: u64,
     /// The run's metrics by name, formatted as numbers.
@@ -54,7 +54,7 @@ impl SeedResult {
         format!(
             "{{\"seed\":\"0x{:x}\",\"verdict\":\"{}\",\"hash\":\"{:016x}\",\"figures\":{{{}}}}}",
             self.seed,
-            self.word.as_str(),
+            self.verdict.as_str(),
             self.hash,
             figures.collect::<Vec<_>>().join(",")
         )
@@ -65,7 +65,7 @@ impl SeedResult {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Summary {
     /// Number of seeds per verdict.
-    pub words: BTreeMap<RunVerdict, u64>,
+    pub verdicts: BTreeMap<RunVerdict, u64>,
     /// Faults that took effect, by kind.
     pub faults: BTreeMap<String, u64>,
     /// The nodes' coverage goals, with the number of seeds that reached each.
@@ -77,7 +77,7 @@ pub struct Summary {
 impl Summary {
     /// Adds the result of one seed.
     pub fn add(&mut self, row: &SeedResult) {
-        *self.words.entry(row.word).or_insert(0) += 1;
+        *self.verdicts.entry(row.verdict).or_insert(0) += 1;
         for (kind, count) in &row.faults {
             *self.faults.entry(kind.clone()).or_insert(0) += count;
         }
@@ -93,20 +93,20 @@ impl Summary {
     /// Returns the number of seeds with the given `verdict`.
     #[must_use]
     pub fn count(&self, verdict: RunVerdict) -> u64 {
-        self.words.get(&verdict).copied().unwrap_or(0)
+        self.verdicts.get(&verdict).copied().unwrap_or(0)
     }
 
     /// Returns the total number of seeds.
     #[must_use]
     pub fn total(&self) -> u64 {
-        self.words.values().sum()
+        self.verdicts.values().sum()
     }
 
     /// Returns the worst verdict of any seed, except that up to 3% of seeds may be `not exercised`
     /// without affecting the result.
     #[must_use]
     pub fn verdict(&self) -> RunVerdict {
-        let worst = self.words.keys().max().copied().unwrap_or(RunVerdict::NotExercised);
+        let worst = self.verdicts.keys().max().copied().unwrap_or(RunVerdict::NotExercised);
         let idle = self.count(RunVerdict::NotExercised);
         if worst == RunVerdict::NotExercised && idle * 100 <= self.total() * 3 {
             return RunVerdict::Held;
@@ -125,47 +125,22 @@ pub fn sweep(
     seeds: Range<u64>,
     jobs: usize,
     stop: &AtomicBool,
-    each: impl FnMut(SeedResult),
+    mut each: impl FnMut(SeedResult),
 ) -> Result<(), RunError> {
-    sweep_plans(&|seed| plan(settings, seed), seeds, jobs, stop, each)
+    let make = |seed| plan(settings, seed);
+    sweep_plans(&make, seeds.start, seeds, jobs, stop, |row, _| each(row))
 }
 
-/// Like [`sweep`], but calls `make` to generate the plan for each seed.
+/// Like [`sweep`], but calls `make` to generate the plan for each seed, and also passes on the
+/// exceptions that the nodes' handlers raised. `seeds` may be a part of a sweep that begins with the
+/// seed `first`; their rows are the same as in the whole sweep.
 ///
 /// # Errors
 /// If a plan cannot be run.
 pub fn sweep_plans(
     make: &(dyn Fn(u64) -> Plan + Sync),
+    first: u64,
     seeds: Range<u64>,
-    jobs: usize,
-    stop: &AtomicBool,
-    each: impl FnMut(SeedResult),
-) -> Result<(), RunError> {
-    sweep_shard(make, (seeds.start, seeds), jobs, stop, each)
-}
-
-/// Like [`sweep_plans`], but runs only some `seeds` of a sweep that begins with the seed `first`.
-/// The rows are the same as in the whole sweep.
-///
-/// # Errors
-/// If a plan cannot be run.
-pub fn sweep_shard(
-    make: &(dyn Fn(u64) -> Plan + Sync),
-    (first, seeds): (u64, Range<u64>),
-    jobs: usize,
-    stop: &AtomicBool,
-    mut each: impl FnMut(SeedResult),
-) -> Result<(), RunError> {
-    sweep_with_exceptions(make, (first, seeds), jobs, stop, |row, _| each(row))
-}
-
-/// Like [`sweep_shard`], but also passes the exceptions that the nodes' handlers raised.
-///
-/// # Errors
-/// If a plan cannot be run.
-pub fn sweep_with_exceptions(
-    make: &(dyn Fn(u64) -> Plan + Sync),
-    (first, seeds): (u64, Range<u64>),
     jobs: usize,
     stop: &AtomicBool,
     mut each: impl FnMut(SeedResult, Vec<String>),
@@ -206,7 +181,7 @@ fn run_seed(plan: Plan, is_doubled: bool) -> Result<(SeedResult, Vec<String>), R
     let twin = if is_doubled { Some(double_run(&plan)?.map(drop)) } else { None };
     let row = SeedResult {
         seed,
-        word: checked.word,
+        verdict: checked.verdict,
         hash: checked.hash,
         figures: metric_values(&checked.results),
         why: checked.explain_verdict(),

@@ -110,7 +110,7 @@ impl TrialFinding {
     fn story(&self) -> Vec<String> {
         let run = &self.run;
         let why = run.explain_verdict().map_or_else(String::new, |why| format!(": {why}"));
-        let mut lines = vec![format!("{} {}{why}", run.word.as_str(), self.origin)];
+        let mut lines = vec![format!("{} {}{why}", run.verdict.as_str(), self.origin)];
         lines.extend(run.findings.iter().map(|(it, _)| format!("{it}; help: {}", it.help)));
         lines.extend(run.exits.iter().map(|(node, how)| format!("{node} {how}")));
         let is_broken = |outcome: &&Outcome| outcome.verdict == Verdict::Broken;

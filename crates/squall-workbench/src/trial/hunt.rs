@@ -92,14 +92,14 @@ impl HuntReport {
 
     fn add(&mut self, run: HuntRun) {
         self.runs += 1;
-        self.has_held |= run.word == RunVerdict::Held;
+        self.has_held |= run.verdict == RunVerdict::Held;
         for (kind, count) in run.faults {
             *self.faults.entry(kind).or_default() += count;
         }
         for (f, outcomes) in run.functions {
             self.functions.entry(f).or_default().merge(outcomes);
         }
-        if run.doubt == Some(DismissalReason::NotReproduced) {
+        if run.dismissal == Some(DismissalReason::NotReproduced) {
             let why = format!("not deterministic: run {} failed, but passed again", run.number);
             self.divergence.get_or_insert(why);
         }

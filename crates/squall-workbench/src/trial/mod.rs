@@ -191,7 +191,7 @@ impl Trial {
         let path = path.as_ref();
         let plan = expect(self.read_plan(path));
         let checked = expect(self.run_plan(&plan));
-        if matches!(checked.word, RunVerdict::Broken | RunVerdict::NodeError) {
+        if matches!(checked.verdict, RunVerdict::Broken | RunVerdict::NodeError) {
             panic!("{}", self.describe_failure(format!("in {}", path.display()), plan, checked));
         }
     }
@@ -209,11 +209,11 @@ impl Trial {
         for seed in seeds {
             let plan = self.plan(seed);
             let checked = expect(self.run_plan(&plan));
-            if !matches!(checked.word, RunVerdict::Held | RunVerdict::NotExercised) {
+            if !matches!(checked.verdict, RunVerdict::Held | RunVerdict::NotExercised) {
                 let (plan, checked) = self.shrink(plan, checked);
                 panic!("{}", self.describe_failure(format!("with seed {seed}"), plan, checked));
             }
-            *summary.words.entry(checked.word).or_insert(0) += 1;
+            *summary.verdicts.entry(checked.verdict).or_insert(0) += 1;
             if (seed - first).is_multiple_of(TWICE_EVERY)
                 && let Some(divergence) = expect(self.find_divergence(&plan))
             {
@@ -267,7 +267,7 @@ impl Trial {
         let smallest = minimize_with(Some(&self.node), run, MinimizeOptions::BRIEF, &never).ok();
         let smallest = smallest.map(|it| Arc::new(it.plan));
         let rerun = smallest.and_then(|plan| self.run_plan(&plan).ok().map(|it| (plan, it)));
-        rerun.filter(|(_, it)| it.word == checked.word).unwrap_or((plan, checked))
+        rerun.filter(|(_, it)| it.verdict == checked.verdict).unwrap_or((plan, checked))
     }
 }
 

@@ -33,7 +33,7 @@ use crate::verdict::servers;
 #[derive(Debug)]
 pub struct CheckedRun {
     /// The verdict.
-    pub word: RunVerdict,
+    pub verdict: RunVerdict,
     /// The result map, with Maelstrom's keys and ours.
     pub results: Value,
     /// The history that the clients observed.
@@ -59,7 +59,7 @@ pub struct CheckedRun {
     /// Number of faults that took effect, by kind.
     pub faults: BTreeMap<String, u64>,
     /// The faults that took effect, sorted by start time.
-    pub struck: Vec<AppliedFault>,
+    pub applied_faults: Vec<AppliedFault>,
 }
 
 /// Maps former names of guarantees to current ones. Saved plans may still use the former names.
@@ -86,7 +86,7 @@ impl CheckedRun {
     /// Returns the context for explaining an anomaly: the history and the faults.
     #[must_use]
     pub fn scene(&self) -> RunContext<'_> {
-        RunContext { history: &self.history, faults: &self.struck }
+        RunContext { history: &self.history, faults: &self.applied_faults }
     }
 
     /// Returns hints about the likely cause of a violation, based on the messages between nodes and
@@ -101,14 +101,15 @@ impl CheckedRun {
         }
         let end_ns = self.end_of_anomaly_ns(anomaly);
         let events = self.history.events.iter().filter(|event| !event.process.is_client());
-        let has_struck =
-            |event: &&Event| self.struck.iter().any(|fault| fault.span.begin_ns == event.time);
+        let has_struck = |event: &&Event| {
+            self.applied_faults.iter().any(|fault| fault.span.begin_ns == event.time)
+        };
         let before = events.filter(|event| event.time <= end_ns).filter(has_struck);
         let troubles = before.filter_map(|event| fault_spans::fault_effect(&event.f));
         // Nodes that send no messages cannot lose any, but a restart still erases their memory.
         let troubles =
             troubles.filter(|it| about_messages.is_none() || *it == FaultEffect::Restart);
-        let advice = troubles.filter_map(|trouble| Advice::for_anomaly(anomaly.class, trouble));
+        let advice = troubles.filter_map(|effect| Advice::for_anomaly(anomaly.class, effect));
         advice.chain(about_messages).collect::<SortedSet<_>>().into_iter().collect()
     }
 
@@ -148,7 +149,7 @@ impl CheckedRun {
         let broken = outcomes.find(|outcome| !outcome.anomalies.is_empty());
         let advice = broken.and_then(|outcome| self.messaging_advice(outcome));
         let results = std::mem::take(&mut self.results);
-        self.results = results::append_verdict(results, &self.asserted, advice, self.word);
+        self.results = results::append_verdict(results, &self.asserted, advice, self.verdict);
         self
     }
 
@@ -211,7 +212,7 @@ impl CheckedRun {
             serde_json::json!({ "name": name, "verdict": verdict })
         };
         let fields = serde_json::json!({
-            "verdict": self.word.as_str(),
+            "verdict": self.verdict.as_str(),
             "end": results::describe_end(&self.end),
             "hash": format!("{:016x}", self.hash),
             "promises": self.promises.iter().map(promise).collect::<Vec<_>>(),
@@ -219,7 +220,7 @@ impl CheckedRun {
         let fields = serde_json::value::to_raw_value(&fields).ok();
         let (t, e) = self.last;
         let mut line = trace::Line::new(e, t, trace::Kind::Verdict, "nemesis");
-        line.name = Some(self.word.as_str().into());
+        line.name = Some(self.verdict.as_str().into());
         line.fields = fields.as_deref();
         serde_json::to_string(&line).unwrap_or_default()
     }
@@ -323,7 +324,7 @@ fn check_report(plan: &Plan, report: Report, cores: CounterexampleSearch) -> Che
     // Masks keep values equal or different, but not in their order.
     let verdicts = |checked: &CheckedRun| {
         let promises = checked.promises.iter().map(|(_, outcome)| outcome.verdict);
-        (checked.word, Vec::from_iter(promises))
+        (checked.verdict, Vec::from_iter(promises))
     };
     if verdicts(&shown) == verdicts(&real) { shown } else { real }
 }
@@ -386,7 +387,7 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
         faults.insert("edit".to_owned(), run.edits);
     }
     CheckedRun {
-        word: verdict,
+        verdict,
         results,
         history: run.history,
         promises: promised.guarantees,
@@ -399,7 +400,7 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
         hash: run.hash,
         last: run.trace_end,
         faults,
-        struck: run.faults,
+        applied_faults: run.faults,
     }
     .with_verdict()
 }

@@ -7,13 +7,11 @@ use squall_check::{FaultSpan, Outcome, Reason, ReasonCode, Verdict};
 use squall_collections::{SortedMap, SortedSet, sort};
 use squall_history::Value;
 use squall_node::ActorId;
-use squall_world::faults::{self, FAULTS, Family, Fault, FaultAction};
-use squall_world::real::COMMAND_FAULT;
+use squall_world::faults::{self, FAULTS, Family, Fault, FaultAction, FaultKind};
 use squall_world::{
     ClockKind, EventPlan, HistoryRecord, LifecycleTransition, Plan, RecordKind, node_id,
 };
 
-use crate::plan::server_faults::KILL_BETWEEN_WRITES;
 pub use crate::plan::server_faults::POWER;
 use crate::run::clients::Timeouts;
 
@@ -80,12 +78,12 @@ pub(crate) fn describe_applied_faults(
 
 /// Returns a suffix for the description of a fault that crashes a server only after its start.
 fn describe_wait(plan: &Plan, event: &EventPlan) -> &'static str {
-    match event.fault().filter(|_| plan.has_servers()) {
-        Some(fault) if fault.needs_file_hooks() => " (first waits for a file operation)",
-        Some(fault) if fault.tears_writes() => " (first waits for a write)",
-        Some(_) if event.what == "kill" && event.words.get("power") == Some(&true.into()) => {
-            " (first waits for a sync)"
-        }
+    let loses_power = event.parameters.get("power") == Some(&true.into());
+    match event.fault() {
+        _ if !plan.has_servers() => "",
+        fault if fault.needs_file_hooks() => " (first waits for a file operation)",
+        fault if fault.tears_writes() => " (first waits for a write)",
+        fault if fault.kind == FaultKind::Kill && loses_power => " (first waits for a sync)",
         _ => "",
     }
 }
@@ -93,7 +91,7 @@ fn describe_wait(plan: &Plan, event: &EventPlan) -> &'static str {
 /// Returns the effect of a fault, given the name of its start event in a history.
 pub(crate) fn fault_effect(begin: &str) -> Option<FaultEffect> {
     let fault = FAULTS.iter().find(|fault| fault.ops.0 == begin)?;
-    Some(match fault.family() {
+    Some(match fault.family {
         Family::Partition => FaultEffect::Partition,
         Family::Crash => FaultEffect::Restart,
         Family::Pause => FaultEffect::Pause,
@@ -109,11 +107,11 @@ const PAIRS_MAX: usize = 60;
 /// Describes a fault and its targets, such as `power loss n1 n2`.
 pub(crate) fn describe_fault(plan: &Plan, event: usize) -> String {
     let event = &plan.events[event];
-    let words = serde_json::Value::Object(event.words.clone());
-    let (what, targets) = (&event.what, squall_view::format_targets(&words.to_string()));
+    let parameters = serde_json::Value::Object(event.parameters.clone());
+    let (what, targets) = (event.kind, squall_view::format_targets(&parameters.to_string()));
     match event.to_action(&|name| node_id(&plan.nodes, name)) {
-        _ if what == COMMAND_FAULT => format!("{} {targets}", fault_name(plan, event)),
-        _ if event.fault().is_some_and(Fault::tears_writes) && plan.has_servers() => {
+        _ if what == FaultKind::Command => format!("{} {targets}", fault_name(plan, event)),
+        _ if event.fault().tears_writes() && plan.has_servers() => {
             format!("torn write {targets}")
         }
         Ok(FaultAction::Disturb(_)) => format!("{what} messages of {targets}"),
@@ -123,8 +121,8 @@ pub(crate) fn describe_fault(plan: &Plan, event: usize) -> String {
             format!("power loss {targets}")
         }
         // The description of the targets already shows the partition's shape.
-        _ if what == "partition-one-way" => targets,
-        _ if event.words.contains_key("blocked") && targets.len() > PAIRS_MAX => {
+        _ if what == FaultKind::PartitionOneWay => targets,
+        _ if event.parameters.contains_key("blocked") && targets.len() > PAIRS_MAX => {
             "partition: every node sees a different majority".to_owned()
         }
         Ok(FaultAction::Cut(_)) => format!("partition {targets}"),
@@ -141,15 +139,16 @@ fn startup_span(plan: &Plan, begin_ns: u64, end_ns: u64) -> FaultSpan {
 /// Returns the name by which the user asked for a fault.
 #[must_use]
 pub fn fault_name(plan: &Plan, event: &EventPlan) -> String {
-    let param =
-        |name: &str| event.words.get(name).filter(|_| plan.has_servers() || plan.knobs.nodes.power);
+    let param = |name: &str| {
+        event.parameters.get(name).filter(|_| plan.has_servers() || plan.knobs.nodes.power)
+    };
     // In a hunt on programs that sync, every kill between writes has a power loss.
-    let is_plain_crash =
-        event.what == "kill" || event.what == KILL_BETWEEN_WRITES && plan.has_servers();
+    let is_plain_crash = event.kind == FaultKind::Kill
+        || event.kind == FaultKind::KillBetweenWrites && plan.has_servers();
     let name = match param("name").and_then(serde_json::Value::as_str) {
         Some(command) => command,
         None if is_plain_crash && param("power") == Some(&true.into()) => POWER,
-        None => &event.what,
+        None => event.kind.name(),
     };
     if plan.targets_leader(event) { format!("{name}-leader") } else { name.to_owned() }
 }
@@ -233,21 +232,21 @@ mod tests {
     fn every_fault_makes_the_trouble_of_its_act() {
         let nodes = ["n1", "n2", "n3", "n4", "n5"].map(str::to_owned);
         for fault in FAULTS {
-            let words = (fault.draw)(&mut Random::new(1), &nodes);
-            let act = (fault.load)(&words, &|name| node_id(&nodes, name))
+            let parameters = (fault.draw)(&mut Random::new(1), &nodes);
+            let act = (fault.load)(&parameters, &|name| node_id(&nodes, name))
                 .expect("a fault can load the parameters that it drew");
-            let trouble = match act {
+            let effect = match act {
                 FaultAction::Cut(_) => Some(FaultEffect::Partition),
                 FaultAction::Down { .. } => Some(FaultEffect::Restart),
                 FaultAction::Pause(_) => Some(FaultEffect::Pause),
-                FaultAction::Disturb(disturbance) => match disturbance.trouble {
+                FaultAction::Disturb(disturbance) => match disturbance.effect {
                     faults::NetworkFaultEffect::Loss => Some(FaultEffect::Loss),
                     faults::NetworkFaultEffect::Copy => Some(FaultEffect::Repetition),
                     faults::NetworkFaultEffect::Delay => None,
                 },
-                FaultAction::Disk { .. } | FaultAction::Skew { .. } => None,
+                _ => None,
             };
-            assert_eq!(fault_effect(fault.ops.0), trouble, "{}", fault.name);
+            assert_eq!(fault_effect(fault.ops.0), effect, "{}", fault.name);
         }
     }
 }

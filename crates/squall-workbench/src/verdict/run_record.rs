@@ -152,7 +152,7 @@ impl RunRecord {
             history: build_history(plan, &recorded, &end),
             faults: fault_spans::describe_applied_faults(plan, &recorded, &in_force),
             fault_spans: in_force,
-            fault_counts: saved.faults.struck,
+            fault_counts: saved.faults.counts,
             edits: saved.faults.edits,
             cut_messages: saved.faults.cut_messages,
             first_exception_ns: saved.faults.first_exception_ns,
@@ -301,7 +301,8 @@ struct SavedResults {
 #[derive(Deserialize)]
 #[serde(rename_all = "kebab-case")]
 struct SavedFaults {
-    struck: BTreeMap<String, u64>,
+    #[serde(rename = "struck")]
+    counts: BTreeMap<String, u64>,
     edits: u64,
     in_force: Vec<(u64, Option<u64>)>,
     cut_messages: Option<u64>,

@@ -10,7 +10,7 @@ fn advice_for_failure(rule: &str, fault: &str) -> Vec<Advice> {
     let args = ["--without", rule].map(str::to_owned).to_vec();
     let settings = Settings { args, ..with_faults(&[fault], settings("g-counter")) };
     let mut runs = (0..50).map(|seed| run_and_check(&generate_plan(&settings, seed)));
-    let broken = runs.find(|run| run.word == RunVerdict::Broken).expect("a broken run");
+    let broken = runs.find(|run| run.verdict == RunVerdict::Broken).expect("a broken run");
     broken.advice(&broken.promises[0].1)
 }
 
@@ -25,5 +25,5 @@ fn advice_is_persistence_after_a_kill_and_retry_after_a_partition() {
         ..settings("g-counter")
     };
     let run = run_and_check(&generate_plan(&without_fault, 1));
-    assert_eq!((run.word, run.advice(&run.promises[0].1)), (RunVerdict::Broken, Vec::new()));
+    assert_eq!((run.verdict, run.advice(&run.promises[0].1)), (RunVerdict::Broken, Vec::new()));
 }

@@ -20,7 +20,7 @@ fn broadcast_meets_the_targets_of_both_challenges() {
     };
     let mut worst = [0_f64; 3];
     let each = |row: squall_workbench::SeedResult| {
-        assert_eq!(row.word, RunVerdict::Held, "seed {}: {:?}", row.seed, row.why);
+        assert_eq!(row.verdict, RunVerdict::Held, "seed {}: {:?}", row.seed, row.why);
         assert_eq!(row.asserted.len(), worst.len());
         for (asserted, worst) in row.asserted.iter().zip(&mut worst) {
             let figure = asserted.figure.as_ref().expect("the figure is there");

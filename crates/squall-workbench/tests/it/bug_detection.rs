@@ -13,7 +13,7 @@ fn first_broken_seed(settings: &Settings, seeds: Range<u64>) -> Option<(u64, Str
     let stop = AtomicBool::new(false);
     let mut found: Option<(u64, String)> = None;
     let each = |row: SeedResult| {
-        if row.word == RunVerdict::Broken && found.is_none() {
+        if row.verdict == RunVerdict::Broken && found.is_none() {
             stop.store(true, Ordering::Relaxed);
             found = Some((row.seed, row.why.unwrap_or_default()));
         }
@@ -27,7 +27,7 @@ fn assert_held(right: &Settings, broken: u64) {
     let mut summary = Summary::default();
     let seeds = 0..(broken + 1).max(60);
     sweep(right, seeds, 2, &AtomicBool::new(false), |row| summary.add(&row)).unwrap();
-    assert_eq!(summary.verdict(), RunVerdict::Held, "{:?}", summary.words);
+    assert_eq!(summary.verdict(), RunVerdict::Held, "{:?}", summary.verdicts);
 }
 
 fn exponential_latency_settings(node: &str) -> Settings {

@@ -42,7 +42,7 @@ fn timed_out_operations_are_unknown_unless_they_have_no_effect() {
             .map(|(f, s): (&str, Vec<&String>)| (f, s.into_iter().cloned().collect()))
             .collect();
         assert_eq!(stages, expected, "{node}");
-        assert_eq!(lied.checked.word.as_str(), "broken", "{node}: nobody answered anything");
+        assert_eq!(lied.checked.verdict.as_str(), "broken", "{node}: nobody answered anything");
     }
 }
 

@@ -79,7 +79,7 @@ fn a_hunt_finds_shrinks_and_saves_an_acknowledgment_before_the_sync() {
     assert!(finding.operation_count() <= 3 && finding.fault_count() == 1, "{text}");
     let dir = finding.dir.unwrap();
     assert_eq!(trial(false).replay(&dir).unwrap().hash, finding.run.hash);
-    assert_eq!(trial(false).replay(dir.join("plan.json")).unwrap().word, RunVerdict::Broken);
+    assert_eq!(trial(false).replay(dir.join("plan.json")).unwrap().verdict, RunVerdict::Broken);
     trial(true).assert_replay_held(&dir);
 
     let other = Trial::new("echo", || Dispenser { waits_for_sync: true }).replay(&dir);

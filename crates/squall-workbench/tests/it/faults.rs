@@ -19,7 +19,7 @@ fn single_node_settings(node: &str) -> Settings {
 fn partitioning_a_single_node_cluster_excuses_no_failures() {
     for node in ["echo", "unique-ids", "broadcast", "lin-kv"] {
         let lied = run_scripted(&single_node_settings(node), |_, _, _, _| Vec::new());
-        assert_eq!(lied.checked.word.as_str(), "broken", "{node}: nobody answered");
+        assert_eq!(lied.checked.verdict.as_str(), "broken", "{node}: nobody answered");
         assert!(
             lied.finding_codes().iter().any(|(code, _)| *code == "SQ07"),
             "{node}: {:?}",
@@ -32,7 +32,7 @@ fn partitioning_a_single_node_cluster_excuses_no_failures() {
 #[test]
 fn run_is_not_exercised_if_no_fault_took_effect() {
     let checked = run_and_check(&generate_plan(&single_node_settings("echo"), 1));
-    assert_eq!(checked.word.as_str(), "not exercised");
+    assert_eq!(checked.verdict.as_str(), "not exercised");
     let (_, outcome) = checked.promises.last().unwrap();
     let reason = outcome.reason.as_ref().unwrap();
     assert_eq!(reason.text, "no fault took effect: partition");
@@ -40,9 +40,17 @@ fn run_is_not_exercised_if_no_fault_took_effect() {
 }
 
 /// Returns a fault event that starts at `at_s` and lasts `for_s` seconds.
-fn fault_event(id: u64, (at_s, for_s): (u64, u64), what: &str, words: Value) -> EventPlan {
-    let Value::Object(words) = words else { unreachable!() };
-    EventPlan { id, what: what.into(), words, ..EventPlan::at(at_s * 1_000_000, for_s * 1_000_000) }
+fn fault_event(id: u64, (at_s, for_s): (u64, u64), what: &str, parameters: Value) -> EventPlan {
+    let Value::Object(parameters) = parameters else { unreachable!() };
+    EventPlan {
+        id,
+        parameters,
+        ..EventPlan::at(
+            squall_world::faults::find(what).unwrap().kind,
+            at_s * 1_000_000,
+            for_s * 1_000_000,
+        )
+    }
 }
 
 /// Followers with stalled disks still receive messages from the leader, but persist nothing.
@@ -75,7 +83,7 @@ fn only_faults_that_take_effect_are_counted() {
         fault_event(4, (7, 1), "kill", kill(&["n1"])),
     ];
     let checked = run_and_check(&plan.into());
-    assert_eq!(checked.word.as_str(), "held");
+    assert_eq!(checked.verdict.as_str(), "held");
     let counts = [("partition".to_owned(), 1), ("kill".to_owned(), 1)];
     assert_eq!(checked.faults, BTreeMap::from(counts));
 }
@@ -110,5 +118,5 @@ fn effects_of_an_edit_are_not_blamed_on_the_node() {
     let timeouts = checked.history.events.iter().filter(|event| event.error.is_some()).count();
     assert_eq!(timeouts as u64, lost);
     assert!(checked.findings.is_empty(), "{:?}", checked.findings);
-    assert_eq!(checked.word.as_str(), "held");
+    assert_eq!(checked.verdict.as_str(), "held");
 }

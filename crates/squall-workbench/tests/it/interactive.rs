@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use squall_workbench::{ManualActions, build};
+use squall_world::faults::FaultKind;
 use squall_world::knobs::{LoadChange, ManualRequest};
 use squall_world::{End, EventPlan, Plan, World};
 
@@ -45,10 +46,10 @@ type TimedAction = (u64, fn(&mut Plan, u64));
 fn sample_actions() -> Vec<TimedAction> {
     vec![
         (1_000_000, |plan, at_us| {
-            let words = json!({ "kind": "one", "nodes": ["n1"], "power": true });
-            let words = words.as_object().unwrap().clone();
-            let event = EventPlan::at(at_us, 8_000_000);
-            plan.events.push(EventPlan { id: 1, what: "kill".to_owned(), words, ..event });
+            let parameters = json!({ "kind": "one", "nodes": ["n1"], "power": true });
+            let parameters = parameters.as_object().unwrap().clone();
+            let event = EventPlan::at(FaultKind::Kill, at_us, 8_000_000);
+            plan.events.push(EventPlan { id: 1, parameters, ..event });
         }),
         (1_500_001, |plan, at_us| {
             let (node, f) = ("n2".to_owned(), "write".to_owned());

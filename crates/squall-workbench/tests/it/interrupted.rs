@@ -28,7 +28,7 @@ fn in_flight_operations_do_not_count_against_a_node() {
             let checked = check_run(&plan, report);
             let broken = checked.promises.iter().find(|(_, it)| it.verdict == Verdict::Broken);
             assert!(broken.is_none(), "{} after {stop_ms} ms: {broken:#?}", node.name);
-            assert_eq!(checked.word, RunVerdict::Unknown, "{} after {stop_ms} ms", node.name);
+            assert_eq!(checked.verdict, RunVerdict::Unknown, "{} after {stop_ms} ms", node.name);
             // A checker that sees only the history must not report a violation either, provided the
             // node has the default consistency model.
             let checker = checkers::guess(&checked.history).filter(|_| node.model.is_none());

@@ -28,7 +28,7 @@ fn chunked_snapshots_lose_no_data() {
             }
         })
         .unwrap();
-        assert_eq!(summary.verdict(), RunVerdict::Held, "{faults:?}: {:?}", summary.words);
+        assert_eq!(summary.verdict(), RunVerdict::Held, "{faults:?}: {:?}", summary.verdicts);
     }
     for goal in [
         "replica: a snapshot takes several chunks",

@@ -24,7 +24,7 @@ fn observed_traffic(node: &str) -> TrafficSummary {
 
 /// Generates plans for `seeds` seeds, and returns those whose first half targets leaders.
 fn leader_fault_plans(settings: &Settings, seeds: u64) -> Vec<Plan> {
-    let talk = TrafficSummary { words: Vec::new(), ..observed_traffic("raft") };
+    let talk = TrafficSummary { message_types: Vec::new(), ..observed_traffic("raft") };
     let plans = (0..seeds).map(|seed| plan_with(settings, seed, Clock::Virtual, &talk));
     plans.filter(|plan| plan.events.iter().any(|event| event.at_us.is_none())).collect()
 }
@@ -32,7 +32,7 @@ fn leader_fault_plans(settings: &Settings, seeds: u64) -> Vec<Plan> {
 #[test]
 fn leaders_are_detected_only_if_nodes_elect_them() {
     let sign = observed_traffic("raft").leader.unwrap();
-    assert_eq!(sign.word, "beat");
+    assert_eq!(sign.message_type, "beat");
     assert!((100_000..2_000_000).contains(&sign.elected_us), "{sign:?}");
     for node in ["echo", "broadcast", "lin-kv"] {
         assert_eq!(observed_traffic(node).leader, None, "{node}");
@@ -42,7 +42,7 @@ fn leaders_are_detected_only_if_nodes_elect_them() {
 #[test]
 fn half_of_the_seeds_target_leaders_and_the_rest_keep_their_plans() {
     let settings = leader_fault_settings(&["partition"], 3);
-    let talk = TrafficSummary { words: Vec::new(), ..observed_traffic("raft") };
+    let talk = TrafficSummary { message_types: Vec::new(), ..observed_traffic("raft") };
     let mut storms_count = 0;
     for seed in 0..100 {
         let (usual, aimed) =
@@ -54,9 +54,9 @@ fn half_of_the_seeds_target_leaders_and_the_rest_keep_their_plans() {
         let (storm, later): (Vec<&EventPlan>, _) =
             aimed.events.iter().partition(|event| event.at_us.is_none());
         assert_eq!(storm.len(), 6, "each of three nodes twice");
-        let words = |event: &EventPlan| (event.at_us, event.words.clone());
+        let parameters = |event: &EventPlan| (event.at_us, event.parameters.clone());
         let kept = usual.events.iter().filter(|event| event.at_us >= Some(5_000_000));
-        assert!(later.into_iter().map(words).eq(kept.map(words)), "seed {seed}");
+        assert!(later.into_iter().map(parameters).eq(kept.map(parameters)), "seed {seed}");
         assert!(aimed.events.iter().zip(1..).all(|(event, id)| event.id == id));
     }
     assert!((35..65).contains(&storms_count), "{storms_count}");
@@ -98,7 +98,7 @@ fn leader_and_its_successor_are_isolated() {
         assert!(struck.iter().all(|(struck, heard)| struck == heard), "{struck:?}");
         let leaders: BTreeSet<_> = struck.iter().map(|(node, _)| node.as_str()).collect();
         assert!(leaders.len() > 1, "{struck:?}");
-        assert_eq!(run_and_check(&plan.into()).word, RunVerdict::Held);
+        assert_eq!(run_and_check(&plan.into()).verdict, RunVerdict::Held);
     }
 }
 
@@ -111,10 +111,10 @@ fn with_kills_enabled_other_nodes_restart_when_the_leader_is_isolated() {
         assert_eq!(storm.len(), 10);
         for pair in storm.chunks(2) {
             let [cut, kill] = pair else { panic!("{pair:?}") };
-            assert_eq!((&*cut.what, &*kill.what), ("partition", "kill"));
+            assert_eq!((cut.kind.name(), kill.kind.name()), ("partition", "kill"));
             assert_eq!((&cut.when, cut.after_us), (&kill.when, kill.after_us));
-            assert_eq!(cut.words["groups"][1], kill.words["nodes"]);
-            assert_eq!(cut.words["groups"][0], json!([cut.when.as_ref().unwrap().from]));
+            assert_eq!(cut.parameters["groups"][1], kill.parameters["nodes"]);
+            assert_eq!(cut.parameters["groups"][0], json!([cut.when.as_ref().unwrap().from]));
         }
     }
 }
@@ -123,8 +123,8 @@ fn with_kills_enabled_other_nodes_restart_when_the_leader_is_isolated() {
 #[test]
 fn slow_network_delays_the_fault() {
     let settings = Settings { latency_ms: 50, ..leader_fault_settings(&["partition"], 3) };
-    let leader = Some(LeaderMessage { word: "beat".to_owned(), elected_us: 400_000 });
-    let talk = TrafficSummary { words: Vec::new(), leader };
+    let leader = Some(LeaderMessage { message_type: "beat".to_owned(), elected_us: 400_000 });
+    let talk = TrafficSummary { message_types: Vec::new(), leader };
     let plans = (0..20).map(|seed| plan_with(&settings, seed, Clock::Virtual, &talk));
     let events: Vec<_> = plans.flat_map(|plan| plan.events).collect();
     let delays: Vec<_> = events.iter().filter_map(|event| event.after_us).collect();

@@ -35,7 +35,7 @@ fn an_element_whose_add_was_refused_must_not_be_read() {
     let outcome = &lied.checked.promises[0].1;
     let classes: Vec<_> = outcome.anomalies.iter().map(|it| it.class.name).collect();
     assert_eq!(
-        (lied.checked.word, classes[0]),
+        (lied.checked.verdict, classes[0]),
         (RunVerdict::Broken, "aborted-read"),
         "{classes:?}"
     );
@@ -88,7 +88,7 @@ fn replicas_that_never_converge_are_reported() {
     let note = |latency_ms: u64| {
         let checked =
             run_and_check(&generate_plan(&Settings { latency_ms, ..settings("local-txn") }, 1));
-        assert_eq!(checked.word, RunVerdict::Held);
+        assert_eq!(checked.verdict, RunVerdict::Held);
         checked.results.get("workload").unwrap().to_json()
     };
     assert!(!note(0).contains("never converged"));

@@ -24,7 +24,7 @@ fn run_with_stale_reads() -> (Arc<Plan>, CheckedRun) {
     let settings = without_rule("ask", with_faults(&["partition", "kill"], settings("lin-kv")));
     let plans = (0..20).map(|seed| generate_plan(&settings, seed));
     let mut runs = plans.map(|plan| (plan.clone(), run_and_check(&plan)));
-    runs.find(|(_, checked)| checked.word == RunVerdict::Broken).expect("a seed that is broken")
+    runs.find(|(_, checked)| checked.verdict == RunVerdict::Broken).expect("a seed that is broken")
 }
 
 fn minimize_plan(plan: &Arc<Plan>, checked: &CheckedRun, effort: MinimizeOptions) -> MinimizedPlan {
@@ -38,7 +38,7 @@ fn violated_guarantee(checked: &CheckedRun) -> Option<&str> {
 
 /// Returns whether a plan still violates a guarantee.
 fn violates_guarantee(plan: Plan) -> bool {
-    run_and_check(&Arc::new(plan)).word == RunVerdict::Broken
+    run_and_check(&Arc::new(plan)).verdict == RunVerdict::Broken
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn every_part_of_a_minimized_plan_is_necessary() {
 
     let again = run_and_check(&Arc::new(smallest.clone()));
     assert_eq!(
-        (again.word, violated_guarantee(&again)),
+        (again.verdict, violated_guarantee(&again)),
         (RunVerdict::Broken, violated_guarantee(&first))
     );
     let expect = smallest.expect.as_ref().expect("a kept plan expects something");
@@ -85,7 +85,7 @@ fn most_bugs_need_at_most_two_faults_and_six_operations() {
         }
         let plans = (0..5).map(|seed| generate_plan(&mistake.tests[0], seed));
         let mut runs = plans.map(|plan| (plan.clone(), run_and_check(&plan)));
-        let broken = runs.find(|(_, checked)| checked.word == RunVerdict::Broken);
+        let broken = runs.find(|(_, checked)| checked.verdict == RunVerdict::Broken);
         let (plan, checked) = broken.unwrap_or_else(|| panic!("{} is not missed", mistake.rule));
         let found = minimize_plan(&plan, &checked, MinimizeOptions::BRIEF);
         println!("{} without {}: {:?}", mistake.node, mistake.rule, found.operations);
@@ -163,7 +163,7 @@ fn a_lost_message_may_be_all_that_is_needed() {
     plan.edits = vec![edit("n1", 0), edit("n2", 1)];
     let plan = Arc::new(plan);
     let first = run_and_check(&plan);
-    assert_eq!(first.word, RunVerdict::Broken, "{:?}", first.unmet);
+    assert_eq!(first.verdict, RunVerdict::Broken, "{:?}", first.unmet);
     let found = minimize_plan(&plan, &first, MinimizeOptions::BRIEF);
     assert_eq!(found.edits.iter().filter(|is_needed| **is_needed).count(), 1);
     assert_eq!(found.operations.needed, 1);

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use squall_workbench::nodes::NODES;
 use squall_workbench::{NodeChoice, Settings, run};
+use squall_world::faults::FaultKind;
 use squall_world::{ClockKind, Plan};
 
 use crate::fixture::{generate_plan, run_and_check, settings, with_faults};
@@ -44,14 +45,19 @@ fn faults_start_immediately_alternate_and_end_with_the_main_phase() {
         let begin = |event: &squall_world::EventPlan| event.at_us.expect("no trigger is drawn");
         // The first fault starts immediately, unless it is a kill, which gives the nodes some time
         // first.
-        assert_eq!(begin(&plan.events[0]) == 0, plan.events[0].what != "kill", "seed {seed}");
+        assert_eq!(
+            begin(&plan.events[0]) == 0,
+            plan.events[0].kind != FaultKind::Kill,
+            "seed {seed}"
+        );
         assert!(plan.events.windows(2).all(|pair| pair[0].at_us <= pair[1].at_us));
         assert!(plan.events.iter().zip(1..).all(|(event, id)| event.id == id));
         let ends = plan.events.iter().map(|event| begin(event) + event.for_us);
         assert!(ends.clone().all(|end| end <= 10_000_000), "seed {seed}");
         for kind in ["partition", "partition-one-way", "kill"] {
             // Two faults of the same kind never overlap.
-            let own: Vec<_> = plan.events.iter().filter(|event| event.what == kind).collect();
+            let own: Vec<_> =
+                plan.events.iter().filter(|event| event.kind.name() == kind).collect();
             let apart = |a: &squall_world::EventPlan, b: &squall_world::EventPlan| {
                 begin(a) + a.for_us <= begin(b)
             };
@@ -63,12 +69,12 @@ fn faults_start_immediately_alternate_and_end_with_the_main_phase() {
 #[test]
 fn adding_a_fault_kind_does_not_change_the_draws_of_another() {
     for seed in 0..20 {
-        let words = |faults: &[&str]| -> Vec<_> {
+        let parameters = |faults: &[&str]| -> Vec<_> {
             let plan = generate_plan(&with_faults(faults, settings("echo")), seed);
-            let own = plan.events.iter().filter(|event| event.what == "partition");
-            own.map(|event| event.words.clone()).collect()
+            let own = plan.events.iter().filter(|event| event.kind == FaultKind::Partition);
+            own.map(|event| event.parameters.clone()).collect()
         };
-        let (alone, beside) = (words(&["partition"]), words(&["partition", "kill"]));
+        let (alone, beside) = (parameters(&["partition"]), parameters(&["partition", "kill"]));
         let common = alone.len().min(beside.len());
         assert_eq!(alone[..common], beside[..common], "seed {seed}");
     }
@@ -84,9 +90,9 @@ fn only_built_in_nodes_lose_power() {
     let one = Settings { mixed: vec![("n0".to_owned(), "/bin/node".into())], ..embedded.clone() };
     let kills = |settings: &Settings| -> Vec<_> {
         let plans = (0..50).map(|seed| generate_plan(settings, seed));
-        plans.flat_map(|plan| plan.events.clone()).map(|event| event.words).collect()
+        plans.flat_map(|plan| plan.events.clone()).map(|event| event.parameters).collect()
     };
-    let power = |words: &&serde_json::Map<_, _>| words["power"] == true;
+    let power = |parameters: &&serde_json::Map<_, _>| parameters["power"] == true;
     let (ours, theirs, both) = (kills(&embedded), kills(&foreign), kills(&one));
     assert!(ours.iter().filter(power).count() > 50);
     assert_eq!(theirs.iter().filter(power).count(), 0);
@@ -104,7 +110,7 @@ fn slot_count_matches_the_rate() {
     assert!((3_800..4_200).contains(&total), "200 in ten seconds, twenty times: {total}");
     let none = Settings { rate_millionths: 0, ..settings("echo") };
     assert_eq!(generate_plan(&none, 1).ops.to, 0);
-    assert_eq!(run_and_check(&generate_plan(&none, 1)).word.as_str(), "not exercised");
+    assert_eq!(run_and_check(&generate_plan(&none, 1)).verdict.as_str(), "not exercised");
 }
 
 #[test]

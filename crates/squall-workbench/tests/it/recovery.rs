@@ -18,9 +18,9 @@ fn correct_nodes_are_not_blamed_when_the_run_is_too_short() {
         for (seed, recovery_ms) in (0..15).flat_map(|seed| [(seed, 0), (seed, 1_000)]) {
             let checked =
                 run_and_check(&generate_plan(&short_recovery_settings(node, recovery_ms), seed));
-            let told = (checked.word, checked.explain_verdict());
-            assert!(checked.word <= RunVerdict::NotExercised, "{node}, seed {seed}: {told:?}");
-            idle += u32::from(checked.word == RunVerdict::NotExercised);
+            let told = (checked.verdict, checked.explain_verdict());
+            assert!(checked.verdict <= RunVerdict::NotExercised, "{node}, seed {seed}: {told:?}");
+            idle += u32::from(checked.verdict == RunVerdict::NotExercised);
         }
         println!("{node}: {idle} of 30 runs were too short");
     }

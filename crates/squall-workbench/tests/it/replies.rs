@@ -224,7 +224,10 @@ fn failed_setup_ends_the_run() {
         assert_eq!(lied.finding_codes(), [("SQ03", 1)], "{part}");
         let (finding, _) = &lied.checked.findings[0];
         assert!(finding.what.contains(part), "{part}: {}", finding.what);
-        assert_eq!((lied.checked.word.as_str(), lied.checked.word.exit_code()), ("node error", 76));
+        assert_eq!(
+            (lied.checked.verdict.as_str(), lied.checked.verdict.exit_code()),
+            ("node error", 76)
+        );
         assert!(lied.ops().is_empty(), "no operation began");
     }
 }
@@ -239,6 +242,6 @@ fn no_guarantee_is_violated_if_no_operation_started() {
         let lied = run_scripted_with_setup(&with_faults(&["partition"], settings), |_, _, _, _| {
             Vec::new()
         });
-        assert_eq!(lied.checked.word.as_str(), "node error", "{node}");
+        assert_eq!(lied.checked.verdict.as_str(), "node error", "{node}");
     }
 }

@@ -79,7 +79,7 @@ fn function_that_always_fails_is_reported_as_not_exercised() {
         ("cas", 4_711, "no", "every cas was refused: no"),
     ] {
         let lied = run_store_with_failing_function(function, code, text);
-        assert_eq!(lied.checked.word, RunVerdict::NotExercised, "{function}");
+        assert_eq!(lied.checked.verdict, RunVerdict::NotExercised, "{function}");
         assert_eq!(lied.finding_messages(), [told]);
         let (why, how) = lied.reason("every request type is answered");
         assert_eq!((&*why, how), (told, format!("fix {function} first")));
@@ -89,7 +89,7 @@ fn function_that_always_fails_is_reported_as_not_exercised() {
 #[test]
 fn handler_that_always_crashes_is_a_violation() {
     let lied = run_store_with_failing_function("read", 13, "KeyError: 'k'");
-    assert_eq!(lied.checked.word, RunVerdict::Broken);
+    assert_eq!(lied.checked.verdict, RunVerdict::Broken);
     assert_eq!(
         lied.finding_messages(),
         ["every read was refused: KeyError: 'k' (error 13, crash)"]
@@ -99,17 +99,20 @@ fn handler_that_always_crashes_is_a_violation() {
 #[test]
 fn rejection_justified_by_the_state_is_not_a_violation() {
     let lied = run_store_with_failing_function("cas", 21, "it is there");
-    assert_eq!((lied.checked.word, lied.finding_codes()), (RunVerdict::NotExercised, Vec::new()));
+    assert_eq!(
+        (lied.checked.verdict, lied.finding_codes()),
+        (RunVerdict::NotExercised, Vec::new())
+    );
     let (why, how) = lied.reason("every request type is answered");
     assert_eq!(why, "every cas was refused: it is there (error 21, key already exists)");
     assert!(how.starts_with("run longer"), "{how}");
-    assert_eq!(run_store_with_failing_function("none", 0, "").checked.word, RunVerdict::Held);
+    assert_eq!(run_store_with_failing_function("none", 0, "").checked.verdict, RunVerdict::Held);
 }
 
 #[test]
 fn rejection_contradicted_by_the_state_is_a_violation() {
     assert_eq!(
-        run_store_with_failing_function("cas", 22, "another value").checked.word,
+        run_store_with_failing_function("cas", 22, "another value").checked.verdict,
         RunVerdict::Broken
     );
 }
@@ -156,13 +159,13 @@ const LOG_FUNCTIONS: [&str; 4] = ["send", "poll", "commit_offsets", "list_commit
 
 #[test]
 fn unanswered_log_request_type_is_reported() {
-    assert_eq!(run_log_node(&LOG_FUNCTIONS, u64::MAX).checked.word, RunVerdict::Held);
+    assert_eq!(run_log_node(&LOG_FUNCTIONS, u64::MAX).checked.verdict, RunVerdict::Held);
     for (functions, missing) in [
         (&["send", "poll", "commit_offsets"], "list_committed_offsets"),
         (&["send", "poll", "list_committed_offsets"], "commit_offsets"),
     ] {
         let lied = run_log_node(functions, u64::MAX);
-        assert_eq!(lied.checked.word, RunVerdict::Broken, "{missing}");
+        assert_eq!(lied.checked.verdict, RunVerdict::Broken, "{missing}");
         let told = format!("{missing} got no reply, although no fault was in force");
         assert_eq!(lied.finding_messages(), [told]);
         let help = &lied.checked.findings[0].0.help;
@@ -190,7 +193,7 @@ fn unresponsive_log_is_reported_and_the_run_ends() {
             "{:?}",
             lied.finding_messages()
         );
-        assert_ne!(lied.checked.word, RunVerdict::Held, "after {answers} answers");
+        assert_ne!(lied.checked.verdict, RunVerdict::Held, "after {answers} answers");
     }
 }
 
@@ -220,7 +223,7 @@ fn unwritten_register_may_read_as_zero() {
     };
     let (null, zero, other) =
         (run_register_node(json!(null)), run_register_node(json!(0)), run_register_node(json!(-1)));
-    assert_eq!((null.checked.word, is_told(&null)), (RunVerdict::Held, false));
-    assert_eq!((zero.checked.word, is_told(&zero)), (RunVerdict::Held, true));
-    assert_eq!(other.checked.word, RunVerdict::Broken);
+    assert_eq!((null.checked.verdict, is_told(&null)), (RunVerdict::Held, false));
+    assert_eq!((zero.checked.verdict, is_told(&zero)), (RunVerdict::Held, true));
+    assert_eq!(other.checked.verdict, RunVerdict::Broken);
 }

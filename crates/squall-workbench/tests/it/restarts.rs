@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use squall_node::{ActorId, Bytes, Duration, Form, Lineage, Moment, Outgoing, Token};
 use squall_workbench::{CheckedRun, Settings, WorldBuilder, check_run};
+use squall_world::faults::FaultKind;
 use squall_world::{
     Bounds, EventPlan, Host, HostInput, LifecycleChange, Output, Outputs, Plan, Progress,
 };
@@ -108,9 +109,9 @@ impl Host for SlowStartingNode {
 }
 
 fn kill_event(id: u64, at_ms: u64, for_ms: u64) -> EventPlan {
-    let words = serde_json::json!({ "kind": "one", "nodes": ["n0"], "power": false });
-    let serde_json::Value::Object(words) = words else { unreachable!() };
-    EventPlan { id, what: "kill".into(), words, ..EventPlan::at(at_ms * 1_000, for_ms * 1_000) }
+    let parameters = serde_json::json!({ "kind": "one", "nodes": ["n0"], "power": false });
+    let serde_json::Value::Object(parameters) = parameters else { unreachable!() };
+    EventPlan { id, parameters, ..EventPlan::at(FaultKind::Kill, at_ms * 1_000, for_ms * 1_000) }
 }
 
 fn run_and_check(plan: &Arc<Plan>, slow: &SlowStartingNode) -> CheckedRun {
@@ -137,7 +138,7 @@ fn plan_with_kills(node: &str, kills: Vec<EventPlan>) -> Arc<Plan> {
 /// Returns the verdict and the findings about the nodes.
 fn verdict_and_findings(checked: &CheckedRun) -> (&'static str, Vec<String>) {
     let findings = checked.findings.iter().map(|(finding, _)| finding.to_string());
-    (checked.word.as_str(), findings.collect())
+    (checked.verdict.as_str(), findings.collect())
 }
 
 #[test]
@@ -169,7 +170,7 @@ fn restart_time_counts_as_part_of_the_kill() {
     // The kill excuses timeouts only until the init timeout expires.
     plan.knobs.clients.init_timeout_ms = Some(500);
     let slow = SlowStartingNode { hanging_incarnations: [1].into(), ..SlowStartingNode::default() };
-    assert_eq!(run_and_check(&Arc::new(plan), &slow).word.as_str(), "broken");
+    assert_eq!(run_and_check(&Arc::new(plan), &slow).verdict.as_str(), "broken");
 }
 
 /// The exit code for a node error is used only if no guarantee was violated.
@@ -184,12 +185,12 @@ fn failed_restart_does_not_hide_a_violation() {
     };
     let checked = run_and_check(&plan, &constant);
     assert_eq!(checked.promises[0].1.verdict.as_str(), "broken", "an id was given twice");
-    assert_eq!(checked.word.as_str(), "broken");
+    assert_eq!(checked.verdict.as_str(), "broken");
     assert_eq!(checked.findings[0].0.code, "SQ03", "and what is wrong with the node is told");
     let right = SlowStartingNode { hanging_incarnations, ..SlowStartingNode::default() };
-    assert_eq!(run_and_check(&plan, &right).word.as_str(), "node error");
+    assert_eq!(run_and_check(&plan, &right).verdict.as_str(), "node error");
     // An assertion also counts as a guarantee.
     let mut plan = (*plan).clone();
     plan.knobs.checks.asserts = vec!["ok-fraction==100%".into()];
-    assert_eq!(run_and_check(&Arc::new(plan), &right).word.as_str(), "broken");
+    assert_eq!(run_and_check(&Arc::new(plan), &right).verdict.as_str(), "broken");
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use squall_node::ActorId;
 use squall_workbench::Settings;
-use squall_world::faults::{FAULTS, FaultAction, Property};
+use squall_world::faults::{FAULTS, FaultAction, FaultKind};
 use squall_world::{EventPlan, Plan, node_id};
 
 use crate::fixture::{generate_plan, run_and_check, settings, with_faults, with_nodes};
@@ -19,7 +19,7 @@ fn generator_1_plan_still_replays() {
     assert_eq!(plan.to_json(), GENERATOR_1_PLAN);
     let run = run_and_check(&plan);
     assert_eq!(
-        (run.word, run.hash),
+        (run.verdict, run.hash),
         (squall_workbench::RunVerdict::Held, run_and_check(&plan).hash)
     );
 }
@@ -65,7 +65,7 @@ fn every_run_has_several_faults_and_calm_phases() {
             assert!(storms >= 3 && calm_phases >= 3, "{storms} storms: {told}");
             assert!(
                 mix.len() > 3
-                    || plan.events.iter().map(|it| &it.what).collect::<BTreeSet<_>>().len()
+                    || plan.events.iter().map(|it| it.kind).collect::<BTreeSet<_>>().len()
                         == mix.len(),
                 "{told}"
             );
@@ -86,8 +86,9 @@ fn every_fault_takes_effect_and_leaves_a_node_available() {
         for seed in 0..20 {
             let plan = generate_plan(&settings, seed);
             for (event, act) in events_with_actions(&plan) {
-                assert!(act.affects_any_node() || fault.has(Property::HasOwnEffect), "{event:?}");
-                let is_blackout = event.what == "kill" && event.words["kind"] == "all";
+                assert!(act.affects_any_node(), "{event:?}");
+                let is_blackout =
+                    event.kind == FaultKind::Kill && event.parameters["kind"] == "all";
                 let is_fair = act.unavailable_nodes(plan.nodes.len()).len() < plan.nodes.len();
                 assert!(is_fair || is_blackout && event.for_us <= 400_000, "{event:?}");
             }

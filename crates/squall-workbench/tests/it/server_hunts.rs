@@ -63,7 +63,7 @@ fn every_strategy_has_its_turn_for_any_number_of_threads() {
         strategies[16..24],
         [CrashPoint, Outage, ClockSite, Extension, Extension, Extension, HeavyLoad, Outage]
     );
-    assert!(runs[16].1.events.last().unwrap().words["point"] == "CrashPoint");
+    assert!(runs[16].1.events.last().unwrap().parameters["point"] == "CrashPoint");
 }
 
 #[test]
@@ -83,8 +83,8 @@ impl Executor for Interrupted {
 
     fn run(&self, plan: Plan, _: &[u64]) -> Result<ServerRun, Failure> {
         let mut checked = run_and_check(&Arc::new(self.plan(0)));
-        assert_eq!(checked.word, RunVerdict::Held);
-        (checked.word, checked.end) = (RunVerdict::Unknown, End::Interrupted);
+        assert_eq!(checked.verdict, RunVerdict::Held);
+        (checked.verdict, checked.end) = (RunVerdict::Unknown, End::Interrupted);
         self.0.store(true, Ordering::Relaxed);
         Ok(ServerRun::new(Arc::new(plan), checked))
     }
@@ -100,6 +100,7 @@ fn an_interrupted_run_is_not_counted_as_held() {
     hunt.faults = vec!["kill".into()];
     let (executor, limits) = (Interrupted(AtomicBool::new(false)), Limits::new(0..3, None, 1));
     let mut verdicts = Vec::new();
-    hunt.search(&executor, &limits, &executor.0, &mut |it| verdicts.push(it.summary.word)).unwrap();
+    hunt.search(&executor, &limits, &executor.0, &mut |it| verdicts.push(it.summary.verdict))
+        .unwrap();
     assert_eq!(verdicts, [RunVerdict::Unknown]);
 }

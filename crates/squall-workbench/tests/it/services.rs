@@ -45,7 +45,7 @@ fn seq_kv_reads_are_stale_but_monotonic() {
 #[test]
 fn only_lin_kv_is_linearizable() {
     let words = |service: &str| {
-        let judge = |seed| run_and_check(&generate_plan(&service_settings(service), seed)).word;
+        let judge = |seed| run_and_check(&generate_plan(&service_settings(service), seed)).verdict;
         (0..20).map(judge).filter(|word| *word == RunVerdict::Broken).count()
     };
     assert_eq!(words("lin-kv"), 0);
@@ -61,7 +61,7 @@ fn lww_kv_with_one_replica_loses_no_writes() {
     for seed in 0..20 {
         let settings = Settings { lww_replicas: Some(1), ..service_settings("lww-kv") };
         assert_eq!(
-            run_and_check(&generate_plan(&settings, seed)).word,
+            run_and_check(&generate_plan(&settings, seed)).verdict,
             RunVerdict::Held,
             "seed {seed}"
         );

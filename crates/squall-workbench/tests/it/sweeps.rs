@@ -26,12 +26,12 @@ fn assert_sweeps_hold(node: &str) {
         let mut wrong = Vec::new();
         let each = |row: squall_workbench::SeedResult| {
             summary.add(&row);
-            if !matches!(row.word, RunVerdict::Held | RunVerdict::NotExercised) {
-                wrong.push((row.seed, row.word, row.why));
+            if !matches!(row.verdict, RunVerdict::Held | RunVerdict::NotExercised) {
+                wrong.push((row.seed, row.verdict, row.why));
             }
         };
         sweep(&settings, 0..seed_count(), 2, &AtomicBool::new(false), each).unwrap();
-        let (words, faults) = (&summary.words, &summary.faults);
+        let (words, faults) = (&summary.verdicts, &summary.faults);
         println!("{node} under {mix:?}: {words:?}, faults {faults:?}");
         assert!(wrong.is_empty(), "{node} under {mix:?}: {wrong:?}");
         assert_eq!(summary.total(), seed_count());
@@ -101,7 +101,7 @@ fn slow_links_cause_no_violations() {
         let settings = Settings { latency_ms, time_limit_ms: 60_000, ..settings(node) };
         for dist in [Shape::Constant, Shape::Exponential] {
             let checked = run_and_check(&generate_plan(&Settings { dist, ..settings.clone() }, 1));
-            let word = checked.word.as_str();
+            let word = checked.verdict.as_str();
             assert_eq!(word, "held", "{node} at {latency_ms} ms, {}", dist.name());
         }
     }

@@ -84,8 +84,8 @@ fn the_built_in_node_never_stands_in_for_the_users() {
     let (store, mut settings) = (tempfile::tempdir().unwrap(), None);
     let trial = Trial::new("broadcast", UnreplicatedNode::default).store(store.path());
     let trial = trial.with(|it| settings = Some(it.clone()));
-    assert_eq!(trial.run(0).unwrap().word, RunVerdict::Broken);
-    assert_eq!(trial.hunt(10).finding.unwrap().run.word, RunVerdict::Broken);
+    assert_eq!(trial.run(0).unwrap().verdict, RunVerdict::Broken);
+    assert_eq!(trial.hunt(10).finding.unwrap().run.verdict, RunVerdict::Broken);
 
     let settings = settings.unwrap();
     let results: [Result<(), RunError>; 3] = [

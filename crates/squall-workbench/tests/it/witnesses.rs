@@ -67,8 +67,8 @@ fn each_rule_is_needed() {
         let classes = classes.map(|anomaly| anomaly.class.name.to_owned());
         let findings = broken.findings.iter().map(|(finding, _)| finding.what.clone());
         let all: Vec<String> = classes.chain(findings).collect();
-        assert_eq!(broken.word, RunVerdict::Broken, "{bug} without {rule}: {all:?}");
+        assert_eq!(broken.verdict, RunVerdict::Broken, "{bug} without {rule}: {all:?}");
         assert!(all.iter().any(|it| it.contains(shown)), "{bug} without {rule}: {all:?}");
-        assert_eq!(seen(true).word, RunVerdict::Held, "{bug}: with {rule} the same plan holds");
+        assert_eq!(seen(true).verdict, RunVerdict::Held, "{bug}: with {rule} the same plan holds");
     }
 }

@@ -7,18 +7,26 @@
 use serde_json::{Value, json};
 use squall_node::Random;
 
-use super::{ActorLookup, Fault, FaultAction, draw_node_subset, resolve_actors};
+use super::{
+    ActorLookup, Family, Fault, FaultAction, FaultKind, HuntedOn, OnServers, draw_node_subset,
+    resolve_actors,
+};
 
 pub(super) const CLOCK_SKEW: Fault = Fault {
+    kind: FaultKind::ClockSkew,
     name: "clock-skew",
     help: "shifts wall clocks by up to an hour, and makes clocks run up to 10% fast or slow",
+    family: Family::ClockSkew,
+    hunted_on: HuntedOn::BuiltInNodes,
+    on_servers: OnServers::Offset,
+    properties: &[],
     ops: ("skew-clocks", "reset-clocks"),
     ended: "clocks-reset",
     begins_at_once: true,
-    words: &["kind", "nodes", "offset_us", "rate_ppm"],
+    keys: &["kind", "nodes", "offset_us", "rate_ppm"],
     draw: draw_params,
     load: parse_action,
-    kind: |words| words["kind"].as_str().unwrap_or("clock-skew").to_owned(),
+    describe: |parameters| parameters["kind"].as_str().unwrap_or("clock-skew").to_owned(),
 };
 
 /// The skew of a node's clocks.
@@ -48,8 +56,8 @@ fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
     json!({ "kind": kind, "nodes": targets, "offset_us": offset, "rate_ppm": rate })
 }
 
-fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
-    let number = |name: &str, max: i64| match &words[name] {
+fn parse_action(parameters: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
+    let number = |name: &str, max: i64| match &parameters[name] {
         Value::Null => Ok(0),
         value => value
             .as_i64()
@@ -59,7 +67,7 @@ fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, Strin
     let offset_us = number("offset_us", OFFSET_MAX_US)?;
     let rate_ppm = number("rate_ppm", RATE_MAX_PPM)?;
     Ok(FaultAction::Skew {
-        nodes: resolve_actors(&words["nodes"], of)?,
+        nodes: resolve_actors(&parameters["nodes"], of)?,
         skew: Skew { offset_us, rate_ppm },
     })
 }

@@ -12,62 +12,80 @@ use squall_disk::DiskFault;
 use squall_node::Random;
 
 use super::{
-    ActorLookup, DiskFailureMode, Fault, FaultAction, draw_node_subset, resolve_actors, shuffled,
+    ActorLookup, DiskFailureMode, Family, Fault, FaultAction, FaultKind, HuntedOn, OnServers,
+    draw_node_subset, resolve_actors, shuffled,
 };
 
 pub(super) const DISK: Fault = Fault {
+    kind: FaultKind::Disk,
     name: "disk",
     help: "makes disks slow, stalled, failing or full, or makes them return short reads",
-    words: &["kind", "nodes", "by_us", "bytes"],
+    family: Family::Disk,
+    hunted_on: HuntedOn::BuiltInNodes,
+    on_servers: OnServers::Unsupported,
+    properties: &[],
+    keys: &["kind", "nodes", "by_us", "bytes"],
     draw: draw_params,
     load: parse_action,
-    ..DISK_DEFAULTS
+    ..DISK_LATENT
 };
 
 pub(super) const DISK_LATENT: Fault = Fault {
+    kind: FaultKind::DiskLatent,
     name: "disk-latent",
     help: "makes a disk sector unreadable on a minority of nodes",
-    load: |words, of| parse_disk_fault(words, of, DiskFault::Unreadable),
-    ..DISK_DEFAULTS
-};
-
-pub(super) const DISK_ROT: Fault = Fault {
-    name: "disk-rot",
-    help: "flips a bit on the disks of a minority of nodes",
-    load: |words, of| parse_disk_fault(words, of, DiskFault::Rotten),
-    ..DISK_DEFAULTS
-};
-
-pub(super) const DISK_MISDIRECT: Fault = Fault {
-    name: "disk-misdirect",
-    help: "sends a write to the wrong sector on a minority of nodes",
-    load: |words, of| parse_disk_fault(words, of, DiskFault::Misdirected),
-    ..DISK_DEFAULTS
-};
-
-pub(super) const DISK_META: Fault = Fault {
-    name: "disk-meta",
-    help: "erases the first sector of a file on a minority of nodes",
-    load: |words, of| parse_disk_fault(words, of, DiskFault::Headless),
-    ..DISK_DEFAULTS
-};
-
-/// The defaults shared by all disk faults.
-const DISK_DEFAULTS: Fault = Fault {
-    name: "",
-    help: "",
+    family: Family::Disk,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Unsupported,
+    properties: &[],
+    load: |parameters, of| parse_disk_fault(parameters, of, DiskFault::Unreadable),
     ops: ("start-disk", "stop-disk"),
     ended: "disks-healed",
     begins_at_once: false,
-    words: &["kind", "nodes"],
+    keys: &["kind", "nodes"],
     draw: |random, nodes| {
         let mut some = shuffled(random, nodes);
         some.truncate((nodes.len().saturating_sub(1) / 2).max(1));
         sort::ascending(&mut some);
         json!({ "kind": "minority", "nodes": some })
     },
-    load: |_, _| Err("no fault".to_owned()),
-    kind: |words| words["kind"].as_str().unwrap_or("disk").to_owned(),
+    describe: |parameters| parameters["kind"].as_str().unwrap_or("disk").to_owned(),
+};
+
+pub(super) const DISK_ROT: Fault = Fault {
+    kind: FaultKind::DiskRot,
+    name: "disk-rot",
+    help: "flips a bit on the disks of a minority of nodes",
+    family: Family::Disk,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Unsupported,
+    properties: &[],
+    load: |parameters, of| parse_disk_fault(parameters, of, DiskFault::Rotten),
+    ..DISK_LATENT
+};
+
+pub(super) const DISK_MISDIRECT: Fault = Fault {
+    kind: FaultKind::DiskMisdirect,
+    name: "disk-misdirect",
+    help: "sends a write to the wrong sector on a minority of nodes",
+    family: Family::Disk,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Unsupported,
+    properties: &[],
+    load: |parameters, of| parse_disk_fault(parameters, of, DiskFault::Misdirected),
+    ..DISK_LATENT
+};
+
+pub(super) const DISK_META: Fault = Fault {
+    kind: FaultKind::DiskMeta,
+    name: "disk-meta",
+    help: "erases the first sector of a file on a minority of nodes",
+    family: Family::Disk,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Unsupported,
+    properties: &[],
+    load: |parameters, of| parse_disk_fault(parameters, of, DiskFault::Headless),
+    ..DISK_LATENT
 };
 
 /// Maximum free space left on a disk that is made full.
@@ -77,21 +95,21 @@ fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
     let (_, targets) = draw_node_subset(random, nodes);
     let kinds = ["slow", "stall", "failing-sync", "failing-write", "failing-read", "full", "short"];
     let kind = random.pick(&kinds).copied().unwrap_or("slow");
-    let mut words = json!({ "kind": kind, "nodes": targets });
+    let mut parameters = json!({ "kind": kind, "nodes": targets });
     match kind {
-        "slow" => words["by_us"] = json!([5_000, 205_000]),
-        "full" => words["bytes"] = json!(random.below(FREE_BYTES_MAX)),
+        "slow" => parameters["by_us"] = json!([5_000, 205_000]),
+        "full" => parameters["bytes"] = json!(random.below(FREE_BYTES_MAX)),
         _ => {}
     }
-    words
+    parameters
 }
 
-fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
-    let nodes = resolve_actors(&words["nodes"], of)?;
-    let trouble = match words["kind"].as_str() {
+fn parse_action(parameters: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
+    let nodes = resolve_actors(&parameters["nodes"], of)?;
+    let failure = match parameters["kind"].as_str() {
         Some("slow") => {
-            let by =
-                super::parse_range_ns(&words["by_us"]).map_err(|why| format!("\"by_us\" {why}"))?;
+            let by = super::parse_range_ns(&parameters["by_us"])
+                .map_err(|why| format!("\"by_us\" {why}"))?;
             DiskFailureMode::Slow(by)
         }
         Some("stall") => DiskFailureMode::Stall,
@@ -100,27 +118,27 @@ fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, Strin
         Some("failing-read") => DiskFailureMode::Harm(DiskFault::FailingReads),
         Some("short") => DiskFailureMode::Harm(DiskFault::ShortReads),
         Some("full") => {
-            let left = words["bytes"].as_u64();
+            let left = parameters["bytes"].as_u64();
             let left =
                 left.ok_or("a \"full\" disk needs \"bytes\", the free space that remains")?;
             DiskFailureMode::Harm(DiskFault::Full(left))
         }
         _ => {
-            let kind = &words["kind"];
+            let kind = &parameters["kind"];
             return Err(format!(
                 "the kind of a disk fault must be slow, stall, failing-sync, failing-write, \
                  failing-read, short or full, not {kind}"
             ));
         }
     };
-    Ok(FaultAction::Disk { nodes, trouble })
+    Ok(FaultAction::Disk { nodes, failure })
 }
 
 fn parse_disk_fault(
-    words: &Value,
+    parameters: &Value,
     of: ActorLookup<'_>,
     fault: DiskFault,
 ) -> Result<FaultAction, String> {
-    let nodes = resolve_actors(&words["nodes"], of)?;
-    Ok(FaultAction::Disk { nodes, trouble: DiskFailureMode::Harm(fault) })
+    let nodes = resolve_actors(&parameters["nodes"], of)?;
+    Ok(FaultAction::Disk { nodes, failure: DiskFailureMode::Harm(fault) })
 }

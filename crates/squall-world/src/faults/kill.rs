@@ -11,20 +11,28 @@ use serde_json::{Value, json};
 use squall_collections::sort;
 use squall_node::Random;
 
-use super::{ActorLookup, Fault, FaultAction, draw_node_subset, resolve_actors};
+use super::{
+    ActorLookup, Family, Fault, FaultAction, FaultKind, HuntedOn, OnServers, draw_node_subset,
+    resolve_actors,
+};
 
 pub(super) const KILL: Fault = Fault {
+    kind: FaultKind::Kill,
     name: "kill",
     help: "kills nodes (built-in ones with or without power loss) and restarts them",
+    family: Family::Crash,
+    hunted_on: HuntedOn::DurableNodes,
+    on_servers: OnServers::Nodes,
+    properties: &[],
     ops: ("kill", "start"),
     ended: "started",
     begins_at_once: false,
-    words: &["kind", "nodes", "power", "revives"],
+    keys: &["kind", "nodes", "power", "revives"],
     draw: draw_params,
     load: parse_action,
-    kind: |words| {
-        let power = if words["power"] == Value::Bool(true) { "-power" } else { "" };
-        format!("{}{power}", words["kind"].as_str().unwrap_or("kill"))
+    describe: |parameters| {
+        let power = if parameters["power"] == Value::Bool(true) { "-power" } else { "" };
+        format!("{}{power}", parameters["kind"].as_str().unwrap_or("kill"))
     },
 };
 
@@ -33,11 +41,11 @@ fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
     json!({ "kind": kind, "nodes": targets, "power": random.below(2) == 0 })
 }
 
-fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
-    let power = words["power"]
+fn parse_action(parameters: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
+    let power = parameters["power"]
         .as_bool()
         .ok_or_else(|| "a kill needs \"power\": true or false".to_owned())?;
-    let mut nodes = resolve_actors(&words["nodes"], of)?;
+    let mut nodes = resolve_actors(&parameters["nodes"], of)?;
     sort::ascending(&mut nodes);
     Ok(FaultAction::Down { nodes, power })
 }

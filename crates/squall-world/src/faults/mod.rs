@@ -1,6 +1,6 @@
 //! The faults that a plan can inject into a run.
 //!
-//! Each kind of fault is one [`Fault`] and one row in `table.rs`. It draws its events when the plan
+//! Each kind of fault is one [`Fault`] and one entry in `table.rs`. It draws its events when the plan
 //! is generated, and translates each plan event into a [`FaultAction`] when the run starts. The
 //! engine sees only those actions, and applies them at its hooks. `CONTRIBUTING.md` walks through
 //! a new fault.
@@ -13,12 +13,14 @@ mod partition;
 mod partition_one_way;
 mod partition_shapes;
 mod pause;
+mod properties;
 mod servers;
 mod table;
 mod torn_write;
 
 pub use self::clock::Skew;
-pub use self::table::{FAULTS, Family, HuntedOn, OnServers, Property, all};
+pub use self::properties::{Family, HuntedOn, OnServers, Property};
+pub use self::table::{FAULTS, FaultKind, all, find};
 
 use crate::plan::TIME_MAX_US;
 use serde_json::Value;
@@ -32,10 +34,21 @@ pub type ActorLookup<'a> = &'a dyn Fn(&str) -> Option<ActorId>;
 /// A kind of fault.
 #[derive(Clone, Copy, Debug)]
 pub struct Fault {
+    /// The value that identifies it.
+    pub kind: FaultKind,
     /// The fault's name on the command line and in plans.
     pub name: &'static str,
     /// A one-line description for the help text.
     pub help: &'static str,
+    /// Its kind of effect.
+    pub family: Family,
+    /// The nodes on which a hunt injects it by default. Any value but [`HuntedOn::Request`] changes
+    /// the runs of existing hunts, including the lessons'.
+    pub hunted_on: HuntedOn,
+    /// How it is applied to real servers.
+    pub on_servers: OnServers,
+    /// Its special behaviors and requirements.
+    pub properties: &'static [Property],
     /// The names of the operations that start and end the fault in a history.
     pub ops: (&'static str, &'static str),
     /// The value recorded in the history when the fault ends.
@@ -44,20 +57,17 @@ pub struct Fault {
     /// because a run in which all nodes are gone from the start has nothing to check.
     pub begins_at_once: bool,
     /// The keys that a plan event of this kind may have.
-    pub words: &'static [&'static str],
+    pub keys: &'static [&'static str],
     /// Draws the parameters of one plan event. `nodes` lists the node names in order.
     pub draw: fn(&mut Random, nodes: &[String]) -> Value,
     /// Parses the parameters of a plan event into a [`FaultAction`].
     pub load: fn(&Value, ActorLookup<'_>) -> Result<FaultAction, String>,
     /// Describes the start of an event for the history: a keyword or, for some faults, a map.
-    pub kind: fn(&Value) -> String,
+    pub describe: fn(&Value) -> String,
 }
 
 /// An action that the engine can apply to a run. Each action lasts from the start of its event to
 /// the end.
-///
-/// Released programs match on every variant, so none can be added. A fault with another effect has
-/// a [`Property`] that the engine tests.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum FaultAction {
     /// Messages on these directed links are dropped when they are due for delivery.
@@ -85,8 +95,11 @@ pub enum FaultAction {
         /// The affected nodes.
         nodes: Vec<ActorId>,
         /// The kind of failure.
-        trouble: DiskFailureMode,
+        failure: DiskFailureMode,
     },
+    /// The servers' host applies an effect to these nodes. The World only records when it is in
+    /// force.
+    External(Vec<ActorId>),
 }
 
 /// A way in which a disk can misbehave.
@@ -114,7 +127,7 @@ impl DiskFailureMode {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetworkFault {
     /// The effect on an affected message.
-    pub trouble: NetworkFaultEffect,
+    pub effect: NetworkFaultEffect,
     /// The nodes whose incoming and outgoing messages can be affected.
     pub nodes: Vec<ActorId>,
     /// The fraction of messages affected, in parts per million.
@@ -160,23 +173,35 @@ impl Fault {
     /// cut. The full ring would leave no pair of nodes able to exchange messages.
     #[must_use]
     pub fn draw_fair(&self, random: &mut Random, nodes: &[String]) -> Value {
-        let words = (self.draw)(random, nodes);
-        partition::ring_to_bridge_partition(random, &words).unwrap_or(words)
+        let parameters = (self.draw)(random, nodes);
+        partition::ring_to_bridge_partition(random, &parameters).unwrap_or(parameters)
     }
 }
 
 impl FaultAction {
-    /// Returns `true` if the act affects any node. It may not: "less than a third" of three nodes
-    /// is zero nodes.
+    /// Returns the nodes to which the action applies. A cut applies to links instead.
+    #[must_use]
+    pub fn nodes(&self) -> &[ActorId] {
+        match self {
+            Self::Cut(_) => &[],
+            Self::Down { nodes, .. }
+            | Self::Pause(nodes)
+            | Self::Disturb(NetworkFault { nodes, .. })
+            | Self::Skew { nodes, .. }
+            | Self::Disk { nodes, .. }
+            | Self::External(nodes) => nodes,
+        }
+    }
+
+    /// Returns `true` if the action affects any node. It may not: "less than a third" of three
+    /// nodes is zero nodes.
     #[must_use]
     pub fn affects_any_node(&self) -> bool {
         match self {
             Self::Cut(links) => !links.is_empty(),
-            Self::Down { nodes, .. } | Self::Pause(nodes) | Self::Disk { nodes, .. } => {
-                !nodes.is_empty()
-            }
-            Self::Skew { nodes, skew } => !nodes.is_empty() && *skew != Skew::default(),
-            Self::Disturb(NetworkFault { nodes, ppm, .. }) => !nodes.is_empty() && *ppm > 0,
+            Self::Skew { skew, .. } if *skew == Skew::default() => false,
+            Self::Disturb(NetworkFault { ppm: 0, .. }) => false,
+            _ => !self.nodes().is_empty(),
         }
     }
 
@@ -195,17 +220,13 @@ impl FaultAction {
                 ids.iter().copied().filter(|&id| reached(id) * 2 <= cluster_size).collect()
             }
             Self::Down { nodes, .. } | Self::Pause(nodes) => nodes.clone(),
-            Self::Disk { nodes, trouble } if trouble.justifies_halt() => nodes.clone(),
-            Self::Disk { nodes, trouble: DiskFailureMode::Stall } => nodes.clone(),
-            Self::Disk { .. } | Self::Skew { .. } | Self::Disturb(_) => Vec::new(),
+            Self::Disk { nodes, failure } if failure.justifies_halt() => nodes.clone(),
+            Self::Disk { nodes, failure: DiskFailureMode::Stall } => nodes.clone(),
+            Self::Disk { .. } | Self::Skew { .. } | Self::Disturb(_) | Self::External(_) => {
+                Vec::new()
+            }
         }
     }
-}
-
-/// Looks up a kind of fault by name, including those that only real servers have.
-#[must_use]
-pub fn find(name: &str) -> Option<&'static Fault> {
-    all().find(|fault| fault.name == name)
 }
 
 /// Parses a comma-separated list of fault names, ignoring duplicates.
@@ -216,7 +237,7 @@ pub fn parse_list(names: &str) -> Result<Vec<&'static Fault>, &str> {
     let mut faults: Vec<&'static Fault> = Vec::new();
     for name in names.split(',').map(str::trim).filter(|name| !name.is_empty()) {
         let found = FAULTS.iter().find(|fault| fault.name == name).ok_or(name)?;
-        if !faults.iter().any(|fault| fault.name == found.name) {
+        if !faults.iter().any(|fault| fault.kind == found.kind) {
             faults.push(found);
         }
     }
@@ -233,9 +254,9 @@ fn resolve_actors(value: &Value, of: ActorLookup<'_>) -> Result<Vec<ActorId>, St
     names.iter().map(actor).collect()
 }
 
-/// Loads a fault with [`Property::HasOwnEffect`]: the action names its `nodes`, and does nothing.
-fn load_no_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
-    Ok(FaultAction::Skew { nodes: resolve_actors(&words["nodes"], of)?, skew: Skew::default() })
+/// Loads a fault whose effect the servers' host applies.
+fn load_external(parameters: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
+    Ok(FaultAction::External(resolve_actors(&parameters["nodes"], of)?))
 }
 
 /// Parses a `[min, max]` pair in µs and converts it to ns.

@@ -4,18 +4,26 @@ use serde_json::{Value, json};
 use squall_collections::{SortedMap, sort};
 use squall_node::Random;
 
-use super::{ActorLookup, Fault, FaultAction, resolve_actors, shuffled};
+use super::{
+    ActorLookup, Family, Fault, FaultAction, FaultKind, HuntedOn, OnServers, resolve_actors,
+    shuffled,
+};
 
 pub(super) const PARTITION: Fault = Fault {
+    kind: FaultKind::Partition,
     name: "partition",
     help: "splits the network in two, or so that each node sees a different majority",
+    family: Family::Partition,
+    hunted_on: HuntedOn::AnyNode,
+    on_servers: OnServers::Sides,
+    properties: &[],
     ops: ("start-partition", "stop-partition"),
     ended: "network-healed",
     begins_at_once: true,
-    words: &["kind", "groups", "blocked"],
+    keys: &["kind", "groups", "blocked"],
     draw: draw_params,
     load: parse_action,
-    kind: |words| words["kind"].as_str().unwrap_or("partition").to_owned(),
+    describe: |parameters| parameters["kind"].as_str().unwrap_or("partition").to_owned(),
 };
 
 fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
@@ -38,9 +46,9 @@ pub(super) const RING: &str = "majorities-ring";
 /// Replaces a ring of three nodes with a partition that cuts one link in both directions and leaves
 /// the others intact. Each node still sees a majority, and no two see the same one. Returns `None`
 /// if `words` does not describe such a ring.
-pub(super) fn ring_to_bridge_partition(random: &mut Random, words: &Value) -> Option<Value> {
-    let blocked = words["blocked"].as_object().filter(|blocked| blocked.len() == 3)?;
-    let links: Vec<_> = blocked.iter().filter(|_| words["kind"] == RING).collect();
+pub(super) fn ring_to_bridge_partition(random: &mut Random, parameters: &Value) -> Option<Value> {
+    let blocked = parameters["blocked"].as_object().filter(|blocked| blocked.len() == 3)?;
+    let links: Vec<_> = blocked.iter().filter(|_| parameters["kind"] == RING).collect();
     let (node, unheard) = random.pick(&links)?;
     let other = unheard.get(0)?.as_str()?;
     Some(json!({ "kind": RING, "blocked": { *node: [other], other: [node] } }))
@@ -91,9 +99,9 @@ fn majority_connectivity(n: usize, majority: usize) -> Vec<Vec<bool>> {
     }
 }
 
-pub(super) fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
+pub(super) fn parse_action(parameters: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
     let mut cuts = Vec::new();
-    if let Some(groups) = words["groups"].as_array() {
+    if let Some(groups) = parameters["groups"].as_array() {
         let groups: Vec<_> =
             groups.iter().map(|g| resolve_actors(g, of)).collect::<Result<_, _>>()?;
         for (i, from) in groups.iter().enumerate() {
@@ -101,7 +109,7 @@ pub(super) fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAc
                 cuts.extend(from.iter().flat_map(|&src| to.iter().map(move |&dest| (src, dest))));
             }
         }
-    } else if let Some(blocked) = words["blocked"].as_object() {
+    } else if let Some(blocked) = parameters["blocked"].as_object() {
         for (node, sources) in blocked {
             let dest = of(node).ok_or_else(|| format!("there is no node {node}"))?;
             cuts.extend(resolve_actors(sources, of)?.into_iter().map(|src| (src, dest)));

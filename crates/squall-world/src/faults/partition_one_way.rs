@@ -4,18 +4,23 @@ use serde_json::{Value, json};
 use squall_collections::SortedMap;
 use squall_node::Random;
 
-use super::{Fault, partition, shuffled};
+use super::{Family, Fault, FaultKind, HuntedOn, OnServers, partition, shuffled};
 
 pub(super) const PARTITION_ONE_WAY: Fault = Fault {
+    kind: FaultKind::PartitionOneWay,
     name: "partition-one-way",
     help: "cuts one direction: some nodes cannot send to the others, or cannot receive",
+    family: Family::Partition,
+    hunted_on: HuntedOn::AnyNode,
+    on_servers: OnServers::Sides,
+    properties: &[],
     ops: ("start-partition-one-way", "stop-partition-one-way"),
     ended: "network-healed",
     begins_at_once: true,
-    words: &["kind", "groups", "blocked"],
+    keys: &["kind", "groups", "blocked"],
     draw: draw_params,
     load: partition::parse_action,
-    kind: |words| words["kind"].as_str().unwrap_or("one-way").to_owned(),
+    describe: |parameters| parameters["kind"].as_str().unwrap_or("one-way").to_owned(),
 };
 
 fn draw_params(random: &mut Random, nodes: &[String]) -> Value {

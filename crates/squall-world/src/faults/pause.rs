@@ -6,18 +6,26 @@
 use serde_json::{Value, json};
 use squall_node::Random;
 
-use super::{ActorLookup, Fault, FaultAction, draw_node_subset, resolve_actors};
+use super::{
+    ActorLookup, Family, Fault, FaultAction, FaultKind, HuntedOn, OnServers, draw_node_subset,
+    resolve_actors,
+};
 
 pub(super) const PAUSE: Fault = Fault {
+    kind: FaultKind::Pause,
     name: "pause",
     help: "pauses nodes and resumes them later",
+    family: Family::Pause,
+    hunted_on: HuntedOn::AnyNode,
+    on_servers: OnServers::Nodes,
+    properties: &[],
     ops: ("pause", "resume"),
     ended: "resumed",
     begins_at_once: false,
-    words: &["kind", "nodes"],
+    keys: &["kind", "nodes"],
     draw: draw_params,
     load: parse_action,
-    kind: |words| words["kind"].as_str().unwrap_or("pause").to_owned(),
+    describe: |parameters| parameters["kind"].as_str().unwrap_or("pause").to_owned(),
 };
 
 fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
@@ -25,6 +33,6 @@ fn draw_params(random: &mut Random, nodes: &[String]) -> Value {
     json!({ "kind": kind, "nodes": targets })
 }
 
-fn parse_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
-    Ok(FaultAction::Pause(resolve_actors(&words["nodes"], of)?))
+fn parse_action(parameters: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
+    Ok(FaultAction::Pause(resolve_actors(&parameters["nodes"], of)?))
 }

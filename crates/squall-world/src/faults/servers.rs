@@ -4,125 +4,182 @@
 use serde_json::Value;
 
 use super::torn_write::TORN_WRITE;
-use super::{ActorLookup, Fault, FaultAction, load_no_action, resolve_actors};
-use crate::real::{
-    BIT_FLIP_FAULT, COMMAND_FAULT, DISK_ERROR_FAULT, DISK_FULL_FAULT, LOSE_RESPONSE_FAULT,
-    REDEPLOY_FAULT, RESET_FAULT, STALL_FAULT, STALL_POINTS, STALL_SYNC_FAULT, TRUNCATE_FAULT,
+use super::{
+    ActorLookup, Family, Fault, FaultAction, FaultKind, HuntedOn, OnServers, Property,
+    load_external, resolve_actors,
 };
+use crate::real::STALL_POINTS;
 
 pub(super) const BIT_FLIP: Fault = Fault {
-    name: BIT_FLIP_FAULT,
+    kind: FaultKind::BitFlip,
+    name: "bit-flip",
     help: "restarts a node with one bit of its data inverted",
-    ..CORRUPTION_DEFAULTS
+    family: Family::Corruption,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Nodes,
+    properties: &[Property::HasOneTarget],
+    keys: &["kind", "nodes"],
+    load: |parameters, of| {
+        Ok(FaultAction::Down { nodes: resolve_actors(&parameters["nodes"], of)?, power: false })
+    },
+    describe: |_| "corrupt-file".to_owned(),
+    ..TORN_WRITE
 };
 
 pub(super) const TRUNCATE: Fault = Fault {
-    name: TRUNCATE_FAULT,
+    kind: FaultKind::Truncate,
+    name: "truncate",
     help: "restarts a node with a data file cut short",
-    ..CORRUPTION_DEFAULTS
+    family: Family::Corruption,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Nodes,
+    properties: &[Property::HasOneTarget],
+    ..BIT_FLIP
 };
 
 pub(super) const COMMAND: Fault = Fault {
-    name: COMMAND_FAULT,
+    kind: FaultKind::Command,
+    name: "command",
     help: "runs a command from the cluster file",
+    family: Family::Command,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Nodes,
+    properties: &[],
     ops: ("start-command", "stop-command"),
     ended: "command-ended",
-    words: &["kind", "nodes", "name", "restart", "remove"],
+    keys: &["kind", "nodes", "name", "restart", "remove"],
     load: parse_command_action,
-    kind: |words| words["name"].as_str().unwrap_or(COMMAND_FAULT).to_owned(),
-    ..CORRUPTION_DEFAULTS
+    describe: |parameters| parameters["name"].as_str().unwrap_or("command").to_owned(),
+    ..BIT_FLIP
 };
 
 pub(super) const LOSE_RESPONSE: Fault = Fault {
-    name: LOSE_RESPONSE_FAULT,
+    kind: FaultKind::LoseResponse,
+    name: "lose-response",
     help: "discards responses that servers have sent to their clients",
+    family: Family::LostResponse,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Nodes,
+    properties: &[],
     ops: ("start-lose-response", "stop-lose-response"),
     ended: "network-healed",
-    load: load_no_action,
-    kind: |_| LOSE_RESPONSE_FAULT.to_owned(),
-    ..CORRUPTION_DEFAULTS
+    load: load_external,
+    describe: |_| "lose-response".to_owned(),
+    ..BIT_FLIP
 };
 
 pub(super) const RESET: Fault = Fault {
-    name: RESET_FAULT,
+    kind: FaultKind::Reset,
+    name: "reset",
     help: "resets the connections between a simulated server and the others",
+    family: Family::Reset,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Nodes,
+    properties: &[Property::HasOneTarget, Property::NeedsVirtualTime],
     ops: ("start-reset", "stop-reset"),
-    kind: |_| RESET_FAULT.to_owned(),
+    describe: |_| "reset".to_owned(),
     ..LOSE_RESPONSE
 };
 
 pub(super) const STALL: Fault = Fault {
-    name: STALL_FAULT,
+    kind: FaultKind::Stall,
+    name: "stall",
     help: "stalls one thread or process of a simulated server, while the others run",
+    family: Family::Stall,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Nodes,
+    properties: &[Property::HasOneTarget, Property::NeedsVirtualTime],
     ops: ("start-stall", "stop-stall"),
     ended: "stall-ended",
-    words: &["kind", "nodes", "point", "site", "after", "process", "call", "request"],
-    load: |words, of| match (&words["point"], &words["after"]) {
+    keys: &["kind", "nodes", "point", "site", "after", "process", "call", "request"],
+    load: |parameters, of| match (&parameters["point"], &parameters["after"]) {
         (point, _) if !point.is_null() && STALL_POINTS.iter().all(|known| point != known) => {
             Err(format!("\"point\" must be one of {}, not {point}", STALL_POINTS.join(", ")))
         }
         (_, after) if !after.is_null() && !after.is_u64() => {
             Err(format!("\"after\" must be a number of points, not {after}"))
         }
-        _ if !words["site"].is_null()
-            && words["site"].as_str().is_none_or(|it| u32::from_str_radix(it, 16).is_err()) =>
+        _ if !parameters["site"].is_null()
+            && parameters["site"]
+                .as_str()
+                .is_none_or(|it| u32::from_str_radix(it, 16).is_err()) =>
         {
-            Err(format!("\"site\" must be a string of eight hex digits, not {}", words["site"]))
+            Err(format!(
+                "\"site\" must be a string of eight hex digits, not {}",
+                parameters["site"]
+            ))
         }
-        _ if !words["call"].is_null() && !words["call"].is_string() => {
-            Err(format!("\"call\" must be a string such as \"GET stock\", not {}", words["call"]))
-        }
-        _ => load_no_action(words, of),
+        _ if !parameters["call"].is_null() && !parameters["call"].is_string() => Err(format!(
+            "\"call\" must be a string such as \"GET stock\", not {}",
+            parameters["call"]
+        )),
+        _ => load_external(parameters, of),
     },
-    kind: |_| STALL_FAULT.to_owned(),
+    describe: |_| "stall".to_owned(),
     ..LOSE_RESPONSE
 };
 
 pub(super) const STALL_SYNC: Fault = Fault {
-    name: STALL_SYNC_FAULT,
+    kind: FaultKind::StallSync,
+    name: "stall-sync",
     help: "keeps the syncs of a simulated server from completing",
-    words: &["kind", "nodes"],
-    kind: |_| STALL_SYNC_FAULT.to_owned(),
+    family: Family::Stall,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Nodes,
+    properties: &[Property::HasOneTarget, Property::NeedsVirtualTime, Property::NeedsDataDirectory],
+    keys: &["kind", "nodes"],
+    describe: |_| "stall-sync".to_owned(),
     ..STALL
 };
 
 pub(super) const DISK_ERROR: Fault = Fault {
-    name: DISK_ERROR_FAULT,
+    kind: FaultKind::DiskError,
+    name: "disk-error",
     help: "fails some writes and syncs of a simulated server with EIO, and then reboots it",
-    kind: |_| DISK_ERROR_FAULT.to_owned(),
-    ..CORRUPTION_DEFAULTS
+    family: Family::DiskFailure,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Nodes,
+    properties: &[
+        Property::HasOneTarget,
+        Property::NeedsVirtualTime,
+        Property::NeedsPowerLoss,
+        Property::NeedsDataDirectory,
+    ],
+    describe: |_| "disk-error".to_owned(),
+    ..BIT_FLIP
 };
 
 pub(super) const DISK_FULL: Fault = Fault {
-    name: DISK_FULL_FAULT,
+    kind: FaultKind::DiskFull,
+    name: "disk-full",
     help: "fills the disk of a simulated server, and then restarts it with free space",
-    kind: |_| DISK_FULL_FAULT.to_owned(),
-    ..CORRUPTION_DEFAULTS
+    family: Family::DiskFailure,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Nodes,
+    properties: &[Property::HasOneTarget, Property::NeedsVirtualTime, Property::NeedsDataDirectory],
+    describe: |_| "disk-full".to_owned(),
+    ..BIT_FLIP
 };
 
 pub(super) const REDEPLOY: Fault = Fault {
-    name: REDEPLOY_FAULT,
+    kind: FaultKind::Redeploy,
+    name: "redeploy",
     help: "stops a Compose service gracefully, and starts it in a new container",
-    kind: |_| REDEPLOY_FAULT.to_owned(),
-    ..CORRUPTION_DEFAULTS
+    family: Family::Crash,
+    hunted_on: HuntedOn::Request,
+    on_servers: OnServers::Nodes,
+    properties: &[Property::HasOneTarget, Property::ReplacesContainer],
+    describe: |_| "redeploy".to_owned(),
+    ..BIT_FLIP
 };
 
-const CORRUPTION_DEFAULTS: Fault = Fault {
-    words: &["kind", "nodes"],
-    load: |words, of| {
-        Ok(FaultAction::Down { nodes: resolve_actors(&words["nodes"], of)?, power: false })
-    },
-    kind: |_| "corrupt-file".to_owned(),
-    ..TORN_WRITE
-};
-
-fn parse_command_action(words: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
-    let nodes = resolve_actors(&words["nodes"], of)?;
-    match (words["name"].is_string(), words["restart"] == true) {
+fn parse_command_action(parameters: &Value, of: ActorLookup<'_>) -> Result<FaultAction, String> {
+    let nodes = resolve_actors(&parameters["nodes"], of)?;
+    match (parameters["name"].is_string(), parameters["restart"] == true) {
         (false, _) => {
             Err("a command needs the \"name\" that it has in the cluster file".to_owned())
         }
         (true, true) => Ok(FaultAction::Down { nodes, power: false }),
-        (true, false) => load_no_action(words, of),
+        (true, false) => load_external(parameters, of),
     }
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use squall_node::Random;
 
 use super::kill::KILL;
-use super::{Fault, shuffled};
+use super::{Family, Fault, FaultKind, HuntedOn, OnServers, Property, shuffled};
 use crate::host::interruption::Sent;
 
 /// The values of `after` and `sent` that a kill between writes is drawn from. Replacing a file
@@ -27,36 +27,57 @@ const CRASH_POINTS: [(u64, Option<&str>); 10] = [
 ];
 
 pub(super) const TORN_WRITE: Fault = Fault {
+    kind: FaultKind::TornWrite,
     name: "torn-write",
     help: "kills a node in the middle of a write to its disk, and restarts it",
-    words: &["kind", "nodes", "power", "revives", "waits", "after"],
+    family: Family::Crash,
+    hunted_on: HuntedOn::DurablePrograms,
+    on_servers: OnServers::Nodes,
+    properties: &[
+        Property::TearsWrites,
+        Property::HasOneTarget,
+        Property::NeedsPowerLoss,
+        Property::NeedsDataDirectory,
+    ],
+    keys: &["kind", "nodes", "power", "revives", "waits", "after"],
     draw: |random, nodes| json!({ "kind": "one", "nodes": draw_one(random, nodes), "power": true }),
     load: KILL_BETWEEN_WRITES.load,
     ..KILL
 };
 
 pub(super) const KILL_BETWEEN_WRITES: Fault = Fault {
+    kind: FaultKind::KillBetweenWrites,
     name: "kill-between-writes",
     help: "kills a program before one of its file operations, and restarts it",
-    words: &["kind", "nodes", "power", "revives", "waits", "after", "sent", "operation", "point"],
+    family: Family::Crash,
+    hunted_on: HuntedOn::DurablePrograms,
+    on_servers: OnServers::Nodes,
+    properties: &[
+        Property::NeedsFileHooks,
+        Property::HasOneTarget,
+        Property::NeedsVirtualTime,
+        Property::NeedsDataDirectory,
+    ],
+    keys: &["kind", "nodes", "power", "revives", "waits", "after", "sent", "operation", "point"],
     draw: |random, nodes| {
         let (after, sent) = *random.pick(&CRASH_POINTS).expect("the table is not empty");
         let nodes = draw_one(random, nodes);
-        let mut words = json!({ "kind": "one", "nodes": nodes, "power": false, "after": after });
+        let mut parameters =
+            json!({ "kind": "one", "nodes": nodes, "power": false, "after": after });
         if let Some(sent) = sent {
-            words["sent"] = sent.into();
+            parameters["sent"] = sent.into();
         }
-        words
+        parameters
     },
-    load: |words, of| {
-        let (after, sent) = (&words["after"], &words["sent"]);
+    load: |parameters, of| {
+        let (after, sent) = (&parameters["after"], &parameters["sent"]);
         if !after.is_null() && after.as_u64().is_none_or(|count| count == 0) {
             return Err(format!("\"after\" must be a number of file operations, not {after}"));
         }
         if !sent.is_null() && sent.as_str().and_then(Sent::from_name).is_none() {
             return Err(format!("\"sent\" must be \"first\" or \"last\", not {sent}"));
         }
-        (KILL.load)(words, of)
+        (KILL.load)(parameters, of)
     },
     ..KILL
 };

@@ -4,7 +4,6 @@ use squall_collections::SortedSet;
 
 use super::{EventPlan, OpsPlan, Plan, PlanError, StartCondition, node_id};
 use crate::edit::Edit;
-use crate::faults::FAULTS;
 use crate::real::check_server_name;
 
 /// Maximum time in a plan, in µs: a hundred years. The sum of a few such times does not overflow.
@@ -47,10 +46,10 @@ impl Plan {
         let node = |name: &str| node_id(&self.nodes, name);
         for event in &self.events {
             event.to_action(&node)?;
-            if !self.has_servers() && FAULTS.iter().all(|it| it.name != event.what) {
-                let EventPlan { id, what, .. } = event;
+            if !self.has_servers() && event.kind.needs_servers() {
+                let EventPlan { id, kind, .. } = event;
                 return Err(PlanError(format!(
-                    "event {id} of the plan: {what} needs real servers"
+                    "event {id} of the plan: {kind} needs real servers"
                 )));
             }
             event.check_start_condition(&self.nodes)?;

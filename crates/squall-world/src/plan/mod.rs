@@ -14,7 +14,7 @@ use squall_node::ActorId;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::edit::Edit;
-use crate::faults::{self, Fault, FaultAction};
+use crate::faults::{Fault, FaultAction, FaultKind};
 use crate::knobs::Knobs;
 use crate::latency::Shape;
 use crate::trigger::Trigger;
@@ -190,12 +190,12 @@ pub struct EventPlan {
     pub after_us: Option<u64>,
     /// The kind of fault.
     #[serde(rename = "do")]
-    pub what: String,
+    pub kind: FaultKind,
     /// The duration in µs.
     pub for_us: u64,
     /// The parameters specific to this kind of fault.
     #[serde(flatten)]
-    pub words: Map<String, Value>,
+    pub parameters: Map<String, Value>,
 }
 
 /// The reason that a plan cannot be run. It results in exit code 65.
@@ -258,7 +258,7 @@ impl Plan {
 
     /// Returns the kind of each event, in order.
     pub fn faults(&self) -> impl Iterator<Item = &'static Fault> {
-        self.events.iter().filter_map(EventPlan::fault)
+        self.events.iter().map(EventPlan::fault)
     }
 
     /// Returns a digest of what the plan does, which is the same in every checkout and shell.
@@ -309,21 +309,20 @@ pub(crate) enum StartCondition<'a> {
 impl EventPlan {
     /// Returns whether the fault waits for its trigger without a limit, and lasts from then on.
     pub(crate) fn waits(&self) -> bool {
-        self.words.get("waits") == Some(&Value::Bool(true))
+        self.parameters.get("waits") == Some(&Value::Bool(true))
     }
 
-    /// Creates an event with this start time and duration in µs. The caller must fill in the kind
-    /// of fault.
+    /// Creates an event with this start time and duration in µs, and without parameters.
     #[must_use]
-    pub fn at(at_us: u64, for_us: u64) -> Self {
-        let (id, what, words) = (0, String::new(), Map::new());
-        Self { id, at_us: Some(at_us), when: None, after_us: None, what, for_us, words }
+    pub fn at(kind: FaultKind, at_us: u64, for_us: u64) -> Self {
+        let parameters = Map::new();
+        Self { id: 0, at_us: Some(at_us), when: None, after_us: None, kind, for_us, parameters }
     }
 
-    /// Returns the event's kind of fault, or `None` if that is unknown.
+    /// Returns the definition of the event's fault.
     #[must_use]
-    pub fn fault(&self) -> Option<&'static Fault> {
-        faults::find(&self.what)
+    pub const fn fault(&self) -> &'static Fault {
+        self.kind.fault()
     }
 
     /// Returns the event's start condition.
@@ -350,23 +349,21 @@ impl EventPlan {
     /// Translates the event into an [`FaultAction`] for the engine.
     ///
     /// # Errors
-    /// Fails if the kind of fault, a key or a node is unknown.
+    /// Fails if a key or a node is unknown.
     pub fn to_action(
         &self,
         of: &dyn Fn(&str) -> Option<ActorId>,
     ) -> Result<FaultAction, PlanError> {
         let id = self.id;
-        let fault = self.fault().ok_or_else(|| {
-            PlanError(format!("event {id} of the plan: unknown fault {}", self.what))
-        })?;
-        if let Some(key) = self.words.keys().find(|key| !fault.words.contains(&key.as_str())) {
-            let known = fault.words.join(", ");
+        let fault = self.fault();
+        if let Some(key) = self.parameters.keys().find(|key| !fault.keys.contains(&key.as_str())) {
+            let known = fault.keys.join(", ");
             return Err(PlanError(format!(
                 "event {id} of the plan: {} has no key {key:?}; its keys are {known}",
-                self.what
+                self.kind
             )));
         }
-        (fault.load)(&Value::Object(self.words.clone()), of)
+        (fault.load)(&Value::Object(self.parameters.clone()), of)
             .map_err(|why| PlanError(format!("event {id} of the plan: {why}")))
     }
 }

@@ -53,14 +53,14 @@ impl World {
         }
     }
 
-    fn inject_disk_fault(&mut self, id: ActorId, (fault, trouble): (usize, DiskFailureMode)) {
-        let (DiskFailureMode::Harm(disk_fault), Some(host)) = (trouble, self.host_index(id)) else {
+    fn inject_disk_fault(&mut self, id: ActorId, (fault, failure): (usize, DiskFailureMode)) {
+        let (DiskFailureMode::Harm(disk_fault), Some(host)) = (failure, self.host_index(id)) else {
             return;
         };
         let key = draw_key(self.plan.seed, DOMAIN_DISK_FAULT, fault as u64, u64::from(id.0));
         let strikes = self.hosts[host].harm(disk_fault, key);
         self.hash.update(key ^ u64::from(strikes));
-        self.actors[id.index()].may_halt |= trouble.justifies_halt();
+        self.actors[id.index()].may_halt |= failure.justifies_halt();
     }
 
     /// Ends the disk failure caused by `fault`. Stalled operations complete now, and a node that
@@ -93,7 +93,7 @@ impl World {
         self.actors[id.index()]
             .disk_faults
             .iter()
-            .any(|(_, trouble)| *trouble == DiskFailureMode::Stall)
+            .any(|(_, failure)| *failure == DiskFailureMode::Stall)
     }
 
     /// Defers the completion of a disk operation until the stall ends.
@@ -104,8 +104,8 @@ impl World {
 
     /// Returns the extra latency of a sync, or of the reads of one step.
     pub(super) fn extra_disk_latency(&self, id: ActorId, lineage: Lineage) -> u64 {
-        let by = |&(fault, trouble): &(usize, DiskFailureMode)| {
-            let DiskFailureMode::Slow([min, max]) = trouble else { return 0 };
+        let by = |&(fault, failure): &(usize, DiskFailureMode)| {
+            let DiskFailureMode::Slow([min, max]) = failure else { return 0 };
             let key = draw_key(self.plan.seed, DOMAIN_SLOW, fault as u64, lineage.0);
             min + scale(random_word(key, 0, 0), max - min + 1)
         };
@@ -127,7 +127,7 @@ impl World {
     /// Restarts a node that halted because of its disk, unless something else keeps it down.
     pub(super) fn restart_halted_node(&mut self, id: ActorId, cause: u64) {
         let actor = &mut self.actors[id.index()];
-        let is_well = !actor.disk_faults.iter().any(|(_, trouble)| trouble.justifies_halt());
+        let is_well = !actor.disk_faults.iter().any(|(_, failure)| failure.justifies_halt());
         if !actor.waits_for_disk || !is_well || actor.state != State::Down || actor.active_kills > 0
         {
             return;

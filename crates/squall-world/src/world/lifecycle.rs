@@ -9,7 +9,7 @@ use super::{
     DOMAIN_FAULT, DOMAIN_POWER, DOMAIN_START, Event, HistoryRecord, LifecycleTransition,
     RecordKind, State, World,
 };
-use crate::faults::{FaultAction, Property, Skew};
+use crate::faults::{FaultAction, Skew};
 use crate::host::{LifecycleChange, Notice};
 use crate::plan::StartCondition;
 
@@ -28,7 +28,7 @@ impl World {
         let actor = &mut self.actors[id.index()];
         (actor.state, actor.is_input_closed) = (State::Up, false);
         actor.waits_for_disk = false;
-        actor.may_halt = actor.disk_faults.iter().any(|(_, trouble)| trouble.justifies_halt());
+        actor.may_halt = actor.disk_faults.iter().any(|(_, failure)| failure.justifies_halt());
         self.hash_event(5, id, 0);
         self.apply_lifecycle_change(
             id,
@@ -193,10 +193,7 @@ impl World {
         self.triggers.disarm_fault(fault);
         self.prepare_real_network_fault(fault);
         self.faults[fault].is_active = true;
-        let has_own_effect =
-            self.plan.events[fault].fault().is_some_and(|kind| kind.has(Property::HasOwnEffect));
-        self.faults[fault].has_affected_node =
-            has_own_effect || self.affects_any_node(&self.faults[fault].act);
+        self.faults[fault].has_affected_node = self.affects_any_node(&self.faults[fault].act);
         let e = self.trace_fault(fault, true, cause);
         if self.begin_real_network_fault(fault) {
             return;
@@ -225,18 +222,19 @@ impl World {
             FaultAction::Pause(nodes) => {
                 nodes.into_iter().for_each(|node| self.pause(node, fault, e));
             }
-            FaultAction::Disk { nodes, trouble } => {
+            FaultAction::Disk { nodes, failure } => {
                 nodes
                     .into_iter()
-                    .for_each(|node| self.start_disk_failure(node, (fault, trouble), e));
+                    .for_each(|node| self.start_disk_failure(node, (fault, failure), e));
             }
             FaultAction::Skew { nodes, skew } => self.skew_clocks(&nodes, skew),
             FaultAction::Disturb(disturbance) => {
                 let event = &self.plan.events[fault];
-                let affects_services = event.fault().is_some_and(|it| it.affects_services());
+                let affects_services = event.fault().affects_services();
                 let active = MessageFault { event: event.id, disturbance, affects_services };
                 self.network.message_faults.push(active);
             }
+            FaultAction::External(_) => {}
         }
     }
 
@@ -257,7 +255,8 @@ impl World {
                 }
             }
             FaultAction::Down { nodes, .. } => {
-                let revives = self.plan.events[fault].words.get("revives") == Some(&true.into());
+                let revives =
+                    self.plan.events[fault].parameters.get("revives") == Some(&true.into());
                 for node in nodes {
                     let actor = &mut self.actors[node.index()];
                     actor.active_kills -= 1;
@@ -285,6 +284,7 @@ impl World {
                 let id = self.plan.events[fault].id;
                 self.network.end_message_fault(id);
             }
+            FaultAction::External(_) => {}
         }
     }
 
@@ -311,7 +311,7 @@ impl World {
                     let has_clock = |host: usize| self.hosts[host].has_clock();
                     nodes.iter().any(|node| self.host_index(*node).is_some_and(has_clock))
                 }
-                FaultAction::Cut(_) | FaultAction::Disturb(_) => true,
+                FaultAction::Cut(_) | FaultAction::Disturb(_) | FaultAction::External(_) => true,
             }
     }
 
@@ -322,7 +322,7 @@ impl World {
         line.c = cause;
         line.id = Some(event.id);
         line.what_is_done = Some(if begins { "begin" } else { "end" }.into());
-        line.what = Some(event.what.as_str().into());
+        line.what = Some(event.kind.name().into());
         let words: Result<&RawValue, _> = serde_json::from_str(&self.faults[fault].description);
         line.targets = words.ok();
         line.index = Some(self.history_index);

@@ -23,8 +23,7 @@ impl MessageFault {
             (Role::Service, Role::Node) => self.affects_services,
             // A request is never delayed, so a service executes a node's requests in order.
             (Role::Node, Role::Service) => {
-                self.affects_services
-                    && matches!(self.disturbance.trouble, NetworkFaultEffect::Loss)
+                self.affects_services && matches!(self.disturbance.effect, NetworkFaultEffect::Loss)
             }
             _ => false,
         }
@@ -56,7 +55,7 @@ impl World {
         for fault in faults.filter(|it| it.applies_between(sender, recipient)) {
             let disturbance = &fault.disturbance;
             let seed = (self.plan.seed, fault.event);
-            match (disturbance.draw_delay(seed, ends, message.lineage), disturbance.trouble) {
+            match (disturbance.draw_delay(seed, ends, message.lineage), disturbance.effect) {
                 (None, _) => {}
                 (Some(_), NetworkFaultEffect::Loss) => is_lost = true,
                 (Some(late), NetworkFaultEffect::Delay) => longer = longer.saturating_add(late),

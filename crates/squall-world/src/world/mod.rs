@@ -246,7 +246,7 @@ impl PlannedFault {
         event: &EventPlan,
         of: &dyn Fn(&str) -> Option<ActorId>,
     ) -> Result<Self, PlanError> {
-        let description = serde_json::to_string(&event.words).unwrap_or_default().into();
+        let description = serde_json::to_string(&event.parameters).unwrap_or_default().into();
         let act = event.to_action(of)?;
         Ok(Self { act, description, is_active: false, is_over: false, has_affected_node: false })
     }

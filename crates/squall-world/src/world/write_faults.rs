@@ -27,7 +27,7 @@ impl WriteWatch {
     ) -> Option<Self> {
         let mut watch = Self::default();
         for fault in triggers.armed_for_write(node) {
-            if plan.events[fault].fault().is_some_and(|kind| kind.needs_file_hooks()) {
+            if plan.events[fault].fault().needs_file_hooks() {
                 watch.kills.insert(0, fault);
             } else {
                 watch.torn_write.get_or_insert(fault);
@@ -68,18 +68,19 @@ impl World {
         };
 
         // The trace shows which of the event's two crash points was reached.
-        let mut words = self.plan.events[fault].words.clone();
-        words.remove(unused_word);
-        self.faults[fault].description = serde_json::to_string(&words).unwrap_or_default().into();
+        let mut parameters = self.plan.events[fault].parameters.clone();
+        parameters.remove(unused_word);
+        self.faults[fault].description =
+            serde_json::to_string(&parameters).unwrap_or_default().into();
         self.triggers.fire(fault, e);
     }
 }
 
 fn crash_point(event: &EventPlan, has_disk: bool) -> CrashPoint {
-    let after = event.words.get("after").and_then(Value::as_u64);
+    let after = event.parameters.get("after").and_then(Value::as_u64);
     CrashPoint {
         after: after.and_then(|count| count.try_into().ok()).unwrap_or(1),
-        sent: event.words.get("sent").and_then(Value::as_str).and_then(Sent::from_name),
-        loses_power: has_disk && event.words.get("power") == Some(&Value::Bool(true)),
+        sent: event.parameters.get("sent").and_then(Value::as_str).and_then(Sent::from_name),
+        loses_power: has_disk && event.parameters.get("power") == Some(&Value::Bool(true)),
     }
 }

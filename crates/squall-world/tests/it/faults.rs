@@ -180,7 +180,7 @@ fn every_fault_has_its_own_name_and_declares_the_keys_that_it_draws() {
         for key in 0..50 {
             let (words, _) = draw_fault(fault.name, 5, key);
             for word in words.as_object().unwrap().keys() {
-                assert!(fault.words.contains(&word.as_str()), "{} draws {word}", fault.name);
+                assert!(fault.keys.contains(&word.as_str()), "{} draws {word}", fault.name);
             }
         }
     }

@@ -214,7 +214,7 @@ fn faults_in_an_unparsed_plan_may_target_only_nodes() {
     for stranger in ["store", "nemesis", "n9"] {
         let events = vec![partition_fault(10, 20, json!([["n0"], ["n1", "n2"]]))];
         let mut plan = Scenario { events, ..Scenario::default() }.plan().unwrap();
-        plan.events[0].words["groups"][1][0] = json!(stranger);
+        plan.events[0].parameters["groups"][1][0] = json!(stranger);
         let members = [("n0", Role::Node), ("n1", Role::Node), ("n2", Role::Node)];
         let others = [("store", Role::Service), ("nemesis", Role::Fault)];
         let members = [&members[..], &others[..]].concat();
@@ -253,11 +253,15 @@ fn arbitrary_plan() -> impl Strategy<Value = Plan> {
             plan.law_breaker = latency.is_multiple_of(2).then(|| "release-before-sync".to_owned());
             plan.knobs.nodes.args = vec![latency.to_string(), "ü\n".to_owned()];
             for (id, (fault, key, at_us, for_us)) in events.into_iter().enumerate() {
-                let words = (FAULTS[fault].draw)(&mut Random::new(key), &plan.nodes);
-                let Value::Object(words) = words else { panic!("words are an object") };
-                let what = FAULTS[fault].name.to_owned();
+                let parameters = (FAULTS[fault].draw)(&mut Random::new(key), &plan.nodes);
+                let Value::Object(parameters) = parameters else { panic!("words are an object") };
+                let kind = FAULTS[fault].kind;
                 let id = id as u64;
-                plan.events.push(EventPlan { id, what, words, ..EventPlan::at(at_us, for_us) });
+                plan.events.push(EventPlan {
+                    id,
+                    parameters,
+                    ..EventPlan::at(kind, at_us, for_us)
+                });
             }
             plan
         },

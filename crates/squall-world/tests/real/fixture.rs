@@ -10,6 +10,7 @@ use std::time::Duration;
 use squall_harness::TIMEOUT;
 use squall_history::trace::{Header, Role, TRACE_VERSION};
 use squall_node::{ActorId, Bytes, Form, Lineage, Moment, Outgoing, Token};
+use squall_world::faults::FaultKind;
 use squall_world::{
     Bounds, ClockKind, DiskPlan, EventPlan, Finding, GENERATOR, Guard, Host, HostIdentity,
     HostInput, LifecycleChange, NetworkPlan, Notice, OpsPlan, Output, Outputs, Phase, PhasesPlan,
@@ -269,16 +270,15 @@ pub(crate) fn kill_with_power_loss(after_ms: u64, for_ms: u64) -> EventPlan {
 }
 
 fn build_kill_event(after_ms: u64, for_ms: u64, power: bool) -> EventPlan {
-    let words = serde_json::json!({ "kind": "one", "nodes": ["n0"], "power": power });
-    let serde_json::Value::Object(words) = words else { unreachable!("a map") };
+    let parameters = serde_json::json!({ "kind": "one", "nodes": ["n0"], "power": power });
+    let serde_json::Value::Object(parameters) = parameters else { unreachable!("a map") };
     let trigger = serde_json::json!({ "sent": "echo_ok", "from": "n0" });
     EventPlan {
-        what: "kill".into(),
-        words,
+        parameters,
         at_us: None,
         when: Some(serde_json::from_value(trigger).unwrap()),
         after_us: Some(after_ms * 1_000),
-        ..EventPlan::at(0, for_ms * 1_000)
+        ..EventPlan::at(FaultKind::Kill, 0, for_ms * 1_000)
     }
 }
 

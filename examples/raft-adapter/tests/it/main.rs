@@ -21,7 +21,7 @@ fn a_vote_that_is_not_saved_is_found_and_shrunk() {
     let finding = report.finding.expect("the hunt finds the bug");
     // Two leaders in one term overwrite committed entries. Either a client notices that first, or
     // a follower panics because its log has become shorter than its commit index.
-    assert!(matches!(finding.run.word, RunVerdict::Broken | RunVerdict::NodeError), "{finding}");
+    assert!(matches!(finding.run.verdict, RunVerdict::Broken | RunVerdict::NodeError), "{finding}");
     assert!(finding.operation_count() <= 10 && finding.fault_count() <= 10, "{finding}");
 
     Trial::new("lin-kv", || Member::new(None)).assert_replay_held(finding.dir.unwrap());

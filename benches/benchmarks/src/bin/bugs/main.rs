@@ -89,7 +89,7 @@ fn find_failing_seed(
         for settings in tests {
             let (stop, mut broken) = (AtomicBool::new(false), None);
             sweep(settings, seeds.clone(), 1, &stop, |row| {
-                let is_broken = row.word == RunVerdict::Broken;
+                let is_broken = row.verdict == RunVerdict::Broken;
                 if is_broken && broken.is_none() {
                     broken = Some(row);
                 }
@@ -116,7 +116,7 @@ fn shrink_failing_plan(
     let took = begun.elapsed().as_secs_f64();
     let smallest = Arc::new(needed.plan.clone());
     for _ in 0..REPLAYS {
-        if check_run(&smallest, run(&smallest, None)?).word != RunVerdict::Broken {
+        if check_run(&smallest, run(&smallest, None)?).verdict != RunVerdict::Broken {
             return Err(format!("seed {seed}: the shrunk plan no longer fails").into());
         }
     }

@@ -54,7 +54,7 @@ impl Executor for RealTime<'_> {
 
         let faults = report::format_counts(&fault_counts(&plan)).replace('\u{a0}', " ");
         let mut state = self.state();
-        let verdict = checked.word.as_str();
+        let verdict = checked.verdict.as_str();
         print_stderr(&format!("squall: {}, faults: {faults}: {verdict}", state.label));
         state.saved.push((Arc::clone(&plan), saved));
         Ok(ServerRun::new(plan, checked))
@@ -135,7 +135,7 @@ pub(super) fn search(request: &HuntRequest, hunt: &ServerHunt) -> Result<HuntOut
         let has_warnings = !hunt.fails_on_errors && checked.application_errors().next().is_some();
         if outcome.tally.runs == 1 && result.run.has_no_success() && !stop::is_requested() {
             outcome.failed_trial = Some(trial::describe(&result.run, executor.keep_last().path));
-        } else if checked.word == RunVerdict::Unknown && !stop::is_requested() {
+        } else if checked.verdict == RunVerdict::Unknown && !stop::is_requested() {
             // Such a run may hide lost data, so it is kept.
             let why = checked.explain_verdict().unwrap_or_default();
             outcome.undecided.push((executor.keep_last().path, why));

@@ -106,7 +106,8 @@ fn search_after_trial(
             if outcome.counts.add(hunt, &result.run) {
                 found.push((result.run, FindingOrigin::Run(result.summary.number)));
             }
-        } else if result.run.checked.word == RunVerdict::Unknown && undecided.len() < UNDECIDED_MAX
+        } else if result.run.checked.verdict == RunVerdict::Unknown
+            && undecided.len() < UNDECIDED_MAX
         {
             undecided.push(result.run.plan);
         }
@@ -228,7 +229,7 @@ fn shrink_and_save(
         result = save();
     }
     let (saved, checked) = result?;
-    if !matches!(checked.word, RunVerdict::Broken | RunVerdict::NodeError) {
+    if !matches!(checked.verdict, RunVerdict::Broken | RunVerdict::NodeError) {
         let (dir, why) = (saved.path.join(UNREPEATED_DIR), best.checked.explain_verdict());
         fs::create_dir(&dir)?;
         let history = squall_history::formats::edn::write(&best.checked.history);

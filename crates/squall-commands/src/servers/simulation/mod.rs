@@ -337,7 +337,7 @@ fn find_obstacle_with(
         Err(failure) => return Some(failure.into()),
     };
     let first = &runs.first()?.checked;
-    if first.word == RunVerdict::NodeError
+    if first.verdict == RunVerdict::NodeError
         && let Some((crash, _)) = first.findings.iter().find(|(it, _)| it.code == "SQ06")
     {
         let log: Vec<_> =

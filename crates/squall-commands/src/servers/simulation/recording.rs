@@ -145,7 +145,7 @@ impl Recording {
         plan.knobs.servers.recording = Some(RecordingKnob {
             plan: format!("{:016x}", plan.portable_digest()),
             hash: format!("{:016x}", checked.hash),
-            verdict: checked.word.as_str().to_owned(),
+            verdict: checked.verdict.as_str().to_owned(),
             files: files.0,
         });
     }

@@ -107,9 +107,9 @@ fn run(plan: &Plan, store: &str) -> Result<Rerun, Failure> {
     let dir = saved.expect("the run has just been saved").path;
     story::find(plan, &checked, &dir);
     let why = escape_for_display(&checked.explain_verdict().unwrap_or_default()).to_string();
-    let verdict = format!("{}  {why}", checked.word.label(Painter::stdout()));
+    let verdict = format!("{}  {why}", checked.verdict.label(Painter::stdout()));
     let summary = format!("{}\nSaved in {}", verdict.trim_end(), dir.display());
-    Ok(Rerun { dir, summary, exit_code: checked.word.exit_code() })
+    Ok(Rerun { dir, summary, exit_code: checked.verdict.exit_code() })
 }
 
 impl RunSource for ReopenedServers {

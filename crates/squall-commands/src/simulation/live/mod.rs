@@ -241,7 +241,7 @@ impl RunSource for LiveRun {
         self.poll_finished();
         self.observer.process_new_lines();
         let (nodes, functions) = (&self.base_plan.nodes, available_functions(&self.base_plan));
-        let action = Action::parse_with_leader(words, nodes, &functions, self.observer.leader())?;
+        let action = Action::parse(words, nodes, &functions, self.observer.leader())?;
         let from = self.observer.descriptions.len();
         let over = || "this run is over".to_owned();
         match &action {

@@ -29,7 +29,7 @@ const HARMLESS_LABELS: [&str; 4] = ["[inf]", "[info]", "level=info", "\"level\":
 
 /// Returns the rows of the report, each with its name.
 pub(crate) fn error_rows(report: &ReportData<'_>) -> Vec<(&'static str, String)> {
-    if !report.plan.has_servers() || report.checked.word == RunVerdict::Held {
+    if !report.plan.has_servers() || report.checked.verdict == RunVerdict::Held {
         return Vec::new();
     }
     let project = project_dir(report.plan);

@@ -115,7 +115,9 @@ pub(crate) fn fault_coverage_notes(
         ));
     }
     let has_own_verdict = checked.findings.iter().any(|(it, _)| is_from_check(it));
-    if checked.word == RunVerdict::Broken && checked.faults.contains_key(POWER) && !has_own_verdict
+    if checked.verdict == RunVerdict::Broken
+        && checked.faults.contains_key(POWER)
+        && !has_own_verdict
     {
         let text = "if the test holds with --nemesis kill, the server acknowledges writes before \
                     it syncs them";
@@ -128,7 +130,9 @@ pub(crate) fn fault_coverage_notes(
         acts.filter(|(act, _)| matches!(act, FaultAction::Cut(_) | FaultAction::Pause(_)));
     let longest =
         silences.map(|(_, event)| event.for_us).max().filter(|us| *us < TYPICAL_TIMEOUT_US);
-    if let Some(us) = longest.filter(|_| checked.word == RunVerdict::Held && plan.nodes.len() > 1) {
+    if let Some(us) =
+        longest.filter(|_| checked.verdict == RunVerdict::Held && plan.nodes.len() > 1)
+    {
         let (seconds, tenths) = (us / 1_000_000, us / 100_000 % 10);
         doubts.push(format!(
             "the longest partition or pause took {seconds}.{tenths} s, so a server with a longer \

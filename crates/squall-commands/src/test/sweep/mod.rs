@@ -13,7 +13,7 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::{StatusLine, print_stdout};
 use squall_terminal::stop;
 use squall_workbench::{
-    ClockChoice, MinimizeOptions, RunVerdict, SavedRunDir, Store, check_run, sweep_with_exceptions,
+    ClockChoice, MinimizeOptions, RunVerdict, SavedRunDir, Store, check_run, sweep_plans,
 };
 
 pub(crate) use self::merge::copy_dir;
@@ -85,8 +85,7 @@ fn run_seeds(
     let first = request.seeds.as_ref().map_or(seeds.start, |all| all.start);
     let (mut status, total) = (StatusLine::new(), seeds.end - seeds.start);
     let make = |seed| request.generate_plan(seed);
-    let seeds = (first, seeds.clone());
-    sweep_with_exceptions(&make, seeds, request.jobs, stop::flag(), |row, exceptions| {
+    sweep_plans(&make, first, seeds.clone(), request.jobs, stop::flag(), |row, exceptions| {
         let entry = SeedEntry::from_row(row, exceptions);
         writer.iter_mut().for_each(|writer| writer.add(&entry));
         tally.add(entry);

@@ -86,7 +86,7 @@ impl SweepReport<'_> {
             lines.push_str(&format!("{line}\n"));
         }
         let mut words: BTreeMap<&str, u64> =
-            self.tally.summary.words.iter().map(|(overall, n)| (overall.as_str(), *n)).collect();
+            self.tally.summary.verdicts.iter().map(|(overall, n)| (overall.as_str(), *n)).collect();
         words.insert("tried", self.tally.summary.total());
         words.insert("asked", self.seed_count());
         let asserts: Vec<_> = self
@@ -117,8 +117,12 @@ impl SweepReport<'_> {
             Some(shard) => format!("{}  shard {shard}", self.workload),
             None => self.workload.to_owned(),
         };
-        let mut text =
-            format_seeds_headline(verdict, &workload, &self.tally.summary.words, self.seed_count());
+        let mut text = format_seeds_headline(
+            verdict,
+            &workload,
+            &self.tally.summary.verdicts,
+            self.seed_count(),
+        );
         if is_cut {
             text.push_str("  interrupted; the other seeds were not run\n");
         }

@@ -61,7 +61,7 @@ impl SeedEntry {
         };
         Self {
             seed: row.seed,
-            verdict: row.word,
+            verdict: row.verdict,
             why: row.why,
             line,
             exceptions,
@@ -159,7 +159,7 @@ impl SweepTally {
         let (hash, figures, asserted, twin) = Default::default();
         self.summary.add(&SeedResult {
             seed,
-            word: verdict,
+            verdict,
             hash,
             figures,
             faults,

@@ -126,7 +126,7 @@ fn measure_all(
 
             let Some(measurement) = Measurement::from_run(&run, shards, clients) else {
                 print_stdout(&explain_failure(&subject, &run))?;
-                return Ok(run.judged.word.max(RunVerdict::Unknown).exit_code());
+                return Ok(run.judged.verdict.max(RunVerdict::Unknown).exit_code());
             };
             measurements.push(measurement);
         }
@@ -161,7 +161,7 @@ fn describe_combination(shards: u8, clients: u16) -> String {
 
 fn explain_failure(subject: &str, run: &DecidingRun) -> String {
     let paint = Painter::stdout();
-    let verdict = paint.failure(&format!("✗ {}", run.judged.word.as_str()));
+    let verdict = paint.failure(&format!("✗ {}", run.judged.verdict.as_str()));
     let mut text = format!("  {verdict}  {subject}\n\n");
 
     let why = run.judged.explain_verdict().unwrap_or_else(|| "no command succeeded".to_owned());
@@ -175,7 +175,7 @@ fn explain_failure(subject: &str, run: &DecidingRun) -> String {
 impl Measurement {
     /// Returns `None` unless the run held: the speed of a wrong program means nothing.
     fn from_run(run: &DecidingRun, shards: u8, clients: u16) -> Option<Self> {
-        if run.judged.word != RunVerdict::Held {
+        if run.judged.verdict != RunVerdict::Held {
             return None;
         }
         let millionths = |name| parse_millionths(&metric_value(&run.judged.results, name)?);

@@ -12,6 +12,7 @@
 
 use serde_json::json;
 use squall_node::{Random, draw_key};
+use squall_world::faults::FaultKind;
 use squall_world::{EventPlan, Trigger};
 
 use super::downgrade_power_loss;
@@ -38,7 +39,7 @@ const ISOLATION_DELAY_US: [u64; 2] = [1_000, 10_000];
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TrafficSummary {
     /// The message types that were seen.
-    pub words: Vec<String>,
+    pub message_types: Vec<String>,
     /// The message that identifies a leader, if the nodes elect one.
     pub leader: Option<LeaderMessage>,
 }
@@ -47,7 +48,7 @@ pub struct TrafficSummary {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaderMessage {
     /// The message type.
-    pub word: String,
+    pub message_type: String,
     /// The time at which it was first sent, in µs since the start. This is about one election
     /// timeout.
     pub elected_us: u64,
@@ -62,16 +63,20 @@ pub(super) fn add_leader_faults(
     usual: Vec<EventPlan>,
 ) -> Vec<EventPlan> {
     let half_us = settings.time_limit_ms.saturating_mul(1_000) / 2;
-    let may = |name: &str| settings.faults.iter().any(|fault| fault.name == name);
+    let may = |kind| settings.faults.iter().any(|fault| fault.kind == kind);
     let is_long_enough = half_us / ELECTIONS_MIN >= leader_message.elected_us;
     let mut random = Random::new(draw_key(seed, DOMAIN_LEADERS, 0, 0));
-    if random.below(2) == 0 || !may("partition") || !is_long_enough || settings.nodes.len() < 3 {
+    if random.below(2) == 0
+        || !may(FaultKind::Partition)
+        || !is_long_enough
+        || settings.nodes.len() < 3
+    {
         return usual;
     }
     let last = random.pick(&settings.nodes);
     let mut faults = LeaderFaults { settings, leader_message, random, events: Vec::new() };
     for node in &settings.nodes {
-        if may("kill") {
+        if may(FaultKind::Kill) {
             let is_last = last == Some(node);
             faults.isolate(
                 node,
@@ -103,24 +108,30 @@ impl LeaderFaults<'_> {
         let percent = self.random.range(least..most + 1);
         let answers_us = self.settings.latency_ms.saturating_mul(2_000);
         let after_us = answers_us + self.random.range(ISOLATION_DELAY_US[0]..ISOLATION_DELAY_US[1]);
-        let (received, from) = (Some(self.leader_message.word.clone()), Some(node.to_owned()));
-        let words = json!({ "kind": "one", "groups": [[node], self.other_nodes(node)] });
+        let (received, from) =
+            (Some(self.leader_message.message_type.clone()), Some(node.to_owned()));
+        let parameters = json!({ "kind": "one", "groups": [[node], self.other_nodes(node)] });
         self.events.push(EventPlan {
             at_us: None,
             when: Some(Trigger { received, from, nth: Some(nth), ..Trigger::default() }),
             after_us: Some(after_us),
-            what: "partition".to_owned(),
-            words: words.as_object().cloned().unwrap_or_default(),
-            ..EventPlan::at(0, self.leader_message.elected_us.saturating_mul(percent) / 100)
+
+            parameters: parameters.as_object().cloned().unwrap_or_default(),
+            ..EventPlan::at(
+                FaultKind::Partition,
+                0,
+                self.leader_message.elected_us.saturating_mul(percent) / 100,
+            )
         });
     }
 
     /// Restarts all nodes except `node` when the most recently added fault begins.
     fn restart_others(&mut self, node: &str) {
         let Some(last) = self.events.last().cloned() else { return };
-        let words = json!({ "kind": "others", "nodes": self.other_nodes(node), "power": true });
-        let words = words.as_object().cloned().unwrap_or_default();
-        let mut event = EventPlan { what: "kill".to_owned(), for_us: RESTART_US, words, ..last };
+        let parameters =
+            json!({ "kind": "others", "nodes": self.other_nodes(node), "power": true });
+        let parameters = parameters.as_object().cloned().unwrap_or_default();
+        let mut event = EventPlan { kind: FaultKind::Kill, for_us: RESTART_US, parameters, ..last };
         downgrade_power_loss(self.settings, &mut event);
         self.events.push(event);
     }

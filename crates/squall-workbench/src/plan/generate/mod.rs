@@ -2,6 +2,7 @@
 
 mod leaders;
 mod outages;
+mod requested;
 mod schedule;
 mod twins;
 
@@ -11,7 +12,7 @@ use serde_json::{Value, json};
 use squall_check::statistics::Target;
 use squall_node::{Duration, Random, draw_key, hash_text, random_word};
 use squall_workload::DOMAIN_SLOT;
-use squall_world::faults::Fault;
+use squall_world::faults::FaultKind;
 use squall_world::knobs::{Knobs, NameList, NilRead};
 use squall_world::{
     ClockKind, DiskPlan, EventPlan, GENERATOR, NetworkPlan, OpsPlan, PhasesPlan, Plan, Trigger,
@@ -20,6 +21,8 @@ use squall_world::{
 
 pub use self::leaders::{LeaderMessage, TrafficSummary};
 pub use self::outages::OUTAGE_KINDS;
+use self::requested::RequestedFault;
+pub(crate) use self::requested::requested_name;
 use super::settings::{NodeChoice, Settings};
 use super::workloads::descriptor;
 
@@ -91,7 +94,7 @@ pub fn plan_with(settings: &Settings, seed: u64, clock: Clock, traffic: &Traffic
         ops: generate_ops(settings, seed),
         events: match settings.fault_interval_ms {
             Settings::NO_FAULT_INTERVAL => {
-                let usual = schedule::generate_events(settings, seed, &traffic.words);
+                let usual = schedule::generate_events(settings, seed, &traffic.message_types);
                 match &traffic.leader {
                     Some(sign) => leaders::add_leader_faults(settings, seed, sign, usual),
                     None => usual,
@@ -111,8 +114,8 @@ pub fn plan_with(settings: &Settings, seed: u64, clock: Clock, traffic: &Traffic
 
 /// Gives a fault that waits for its node's next write that trigger.
 pub(crate) fn trigger_on_write(event: &mut EventPlan) {
-    if event.fault().is_some_and(Fault::waits_for_write) {
-        let node = target_nodes(&event.words).next().map(str::to_owned);
+    if event.fault().waits_for_write() {
+        let node = target_nodes(&event.parameters).next().map(str::to_owned);
         let write = Some(Trigger::ANY_FILE.to_owned());
         event.when = Some(Trigger { write, node, ..Trigger::default() });
     }
@@ -199,14 +202,15 @@ fn generate_events(settings: &Settings, seed: u64, interval_ms: u64) -> Vec<Even
     let mut active: BTreeMap<&str, (usize, u64)> = BTreeMap::new();
     let end_us = settings.time_limit_ms.saturating_mul(1_000);
     let interval_us = interval_ms.saturating_mul(1_000);
+    let faults = RequestedFault::list(settings);
     let mut at_us = 0;
     for turn in 0_u64.. {
         if at_us >= end_us {
             break;
         }
         let mut random = Random::new(draw_key(seed, DOMAIN_PLAN, 0, turn));
-        let Some(fault) = random.pick(&settings.faults).copied() else { break };
-        if turn == 0 && !fault.begins_at_once {
+        let Some(fault) = random.pick(&faults).copied() else { break };
+        if turn == 0 && !fault.template().begins_at_once {
             at_us = random.below(2 * interval_us + 1).min(end_us - 1);
         }
         match active.remove(fault.name) {
@@ -221,7 +225,7 @@ fn generate_events(settings: &Settings, seed: u64, interval_ms: u64) -> Vec<Even
     for (begun, begun_us) in active.into_values() {
         events[begun].for_us = end_us - begun_us;
     }
-    let kills = events.iter_mut().filter(|event| event.what == "kill");
+    let kills = events.iter_mut().filter(|event| event.kind == FaultKind::Kill);
     for event in kills {
         let mut random = Random::new(draw_key(seed, DOMAIN_TRIGGER, event.id, 0));
         if random.below(2) == 0 {
@@ -235,35 +239,38 @@ fn generate_events(settings: &Settings, seed: u64, interval_ms: u64) -> Vec<Even
 fn generate_event(
     settings: &Settings,
     seed: u64,
-    fault: &'static Fault,
+    fault: RequestedFault<'_>,
     before: &[EventPlan],
     at_us: u64,
 ) -> EventPlan {
     let of = |name: &str| node_id(&settings.nodes, name);
-    let nth = before.iter().filter(|event| event.what == fault.name).count() as u64;
+    let nth = fault.count_in(before);
     let mut random = Random::new(draw_key(seed, DOMAIN_PLAN, hash_text(fault.name), nth));
-    let (id, what) = (before.len() as u64 + 1, fault.name.to_owned());
-    let mut event = EventPlan { id, what, ..EventPlan::at(at_us, 0) };
+    let id = before.len() as u64 + 1;
+    let mut event = EventPlan { id, ..EventPlan::at(fault.kind, at_us, 0) };
     for _ in 0..DRAWS_MAX {
-        if let Value::Object(words) = (fault.draw)(&mut random, &settings.nodes) {
-            event.words = words;
+        if let Value::Object(parameters) = (fault.template().draw)(&mut random, &settings.nodes) {
+            event.parameters = parameters;
         }
         if event.to_action(&of).is_ok_and(|act| act.affects_any_node()) {
             break;
         }
     }
     downgrade_power_loss(settings, &mut event);
+    fault.label(&mut event);
     event
 }
 
 /// Turns a power loss into a plain kill if it targets only external programs, whose unsynced writes
 /// cannot be discarded.
 fn downgrade_power_loss(settings: &Settings, event: &mut EventPlan) {
-    let loses_power = event.words.get("power") == Some(&json!(true));
+    let loses_power = event.parameters.get("power") == Some(&json!(true));
     if settings.loses_power() {
-        event.words.entry("power").and_modify(|power| *power = json!(true));
-    } else if loses_power && !target_nodes(&event.words).any(|name| is_built_in(settings, name)) {
-        event.words.insert("power".to_owned(), json!(false));
+        event.parameters.entry("power").and_modify(|power| *power = json!(true));
+    } else if loses_power
+        && !target_nodes(&event.parameters).any(|name| is_built_in(settings, name))
+    {
+        event.parameters.insert("power".to_owned(), json!(false));
     }
 }
 
@@ -279,8 +286,8 @@ fn add_kill_trigger(settings: &Settings, event: &mut EventPlan, random: &mut Ran
 
 /// Turns a kill into a power loss on all nodes.
 fn make_global_power_loss(settings: &Settings, event: &mut EventPlan) {
-    let words = json!({ "kind": "all", "nodes": settings.nodes, "power": true });
-    event.words.extend(words.as_object().cloned().into_iter().flatten());
+    let parameters = json!({ "kind": "all", "nodes": settings.nodes, "power": true });
+    event.parameters.extend(parameters.as_object().cloned().into_iter().flatten());
 }
 
 /// Delays a kill until one of its targets has sent a response that others rely on.
@@ -293,14 +300,14 @@ fn trigger_on_acknowledgment(settings: &Settings, event: &mut EventPlan, random:
         NodeChoice::Embedded(node) => node.promises,
         NodeChoice::Program(_) | NodeChoice::Own => &[],
     };
-    let words: Vec<_> = answers.chain(own.iter().map(|&name| name.to_owned())).collect();
-    let nodes: Vec<_> = target_nodes(&event.words).collect();
-    let (sent, from) = (random.pick(&words).cloned(), random.pick(&nodes).map(|&it| it.to_owned()));
+    let names: Vec<_> = answers.chain(own.iter().map(|&name| name.to_owned())).collect();
+    let nodes: Vec<_> = target_nodes(&event.parameters).collect();
+    let (sent, from) = (random.pick(&names).cloned(), random.pick(&nodes).map(|&it| it.to_owned()));
     event.when = sent.is_some().then(|| Trigger { sent, from, ..Trigger::default() });
 }
 
-fn target_nodes(words: &serde_json::Map<String, Value>) -> impl Iterator<Item = &str> {
-    let nodes = words.get("nodes").and_then(Value::as_array);
+fn target_nodes(parameters: &serde_json::Map<String, Value>) -> impl Iterator<Item = &str> {
+    let nodes = parameters.get("nodes").and_then(Value::as_array);
     nodes.into_iter().flatten().filter_map(Value::as_str)
 }
 

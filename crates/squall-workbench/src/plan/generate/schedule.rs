@@ -11,9 +11,10 @@
 use serde_json::{Map, Value};
 use squall_collections::sort;
 use squall_node::{Random, draw_key, hash_text};
-use squall_world::faults::{Fault, FaultAction};
+use squall_world::faults::{Fault, FaultAction, FaultKind};
 use squall_world::{EventPlan, Trigger, node_id};
 
+use super::requested::RequestedFault;
 use super::{
     DOMAIN_PLAN, DRAWS_MAX, downgrade_power_loss, make_global_power_loss, target_nodes,
     trigger_on_acknowledgment,
@@ -40,21 +41,22 @@ const BLACKOUT_US: u64 = 400_000;
 pub(super) fn generate_events(
     settings: &Settings,
     seed: u64,
-    nodes_say: &[String],
+    message_types: &[String],
 ) -> Vec<EventPlan> {
     let mut turns = NodeRotation::new(settings, seed);
     let mut events: Vec<EventPlan> = Vec::new();
     for ScheduledFault { fault, at_us, for_us } in schedule_bursts(settings, seed) {
-        let nth = events.iter().filter(|event| event.what == fault.name).count() as u64;
+        let nth = fault.count_in(&events);
         let mut random = Random::new(draw_key(seed, DOMAIN_PLAN, hash_text(fault.name), nth));
-        let (id, what) = (events.len() as u64 + 1, fault.name.to_owned());
-        let words = turns.draw(fault, &mut random);
-        let mut event = EventPlan { id, what, words, ..EventPlan::at(at_us, for_us) };
-        if fault.name == "kill" {
+        let id = events.len() as u64 + 1;
+        let parameters = turns.draw(fault.template(), &mut random);
+        let mut event = EventPlan { id, parameters, ..EventPlan::at(fault.kind, at_us, for_us) };
+        fault.label(&mut event);
+        if fault.kind == FaultKind::Kill {
             add_kill_trigger(settings, &mut event, &mut random);
         }
-        if !nodes_say.is_empty() && event.when.is_none() && random.below(4) > 0 {
-            trigger_on_message(nodes_say, &mut event, &mut random);
+        if !message_types.is_empty() && event.when.is_none() && random.below(4) > 0 {
+            trigger_on_message(message_types, &mut event, &mut random);
         }
         downgrade_power_loss(settings, &mut event);
         events.push(event);
@@ -76,34 +78,34 @@ fn add_kill_trigger(settings: &Settings, event: &mut EventPlan, random: &mut Ran
 
 /// Triggers a fault on a randomly chosen message type between nodes. A kill targets the sender or
 /// the receiver. Half of these kills restart the node at once, to test what it has forgotten.
-fn trigger_on_message(words: &[String], event: &mut EventPlan, random: &mut Random) {
-    let sent = random.pick(words).cloned();
-    let struck: Vec<String> = target_nodes(&event.words).map(str::to_owned).collect();
-    let one = random.pick(&struck).cloned();
+fn trigger_on_message(message_types: &[String], event: &mut EventPlan, random: &mut Random) {
+    let sent = random.pick(message_types).cloned();
+    let targets: Vec<String> = target_nodes(&event.parameters).map(str::to_owned).collect();
+    let one = random.pick(&targets).cloned();
     let nth = Some(1 + random.below(4));
     let (from, to) = if random.below(2) == 0 { (one, None) } else { (None, one) };
     event.when = Some(Trigger { sent, from, to, nth, ..Trigger::default() });
-    if event.what == "kill" && random.below(2) == 0 {
+    if event.kind == FaultKind::Kill && random.below(2) == 0 {
         event.for_us = event.for_us.min(BLACKOUT_US);
     }
 }
 
 /// A fault and the period in which it is in force.
 #[derive(Clone, Copy, Debug)]
-struct ScheduledFault {
-    fault: &'static Fault,
+struct ScheduledFault<'s> {
+    fault: RequestedFault<'s>,
     at_us: u64,
     for_us: u64,
 }
 
 /// Returns the faults of all bursts, sorted by start time.
-fn schedule_bursts(settings: &Settings, seed: u64) -> Vec<ScheduledFault> {
+fn schedule_bursts(settings: &Settings, seed: u64) -> Vec<ScheduledFault<'_>> {
     let end_us = settings.time_limit_ms.saturating_mul(1_000);
     let bursts = LengthDistribution::new(settings, BURST_DIVISOR, BURST_MS, BURST_LATENCIES);
     let calm =
         LengthDistribution::new(settings, 2 * BURST_DIVISOR, QUIET_PERIOD_MS, BURST_LATENCIES / 2);
-    let mut strikes: Vec<ScheduledFault> = Vec::new();
-    let mut kinds = settings.faults.clone();
+    let mut strikes: Vec<ScheduledFault<'_>> = Vec::new();
+    let mut kinds = RequestedFault::list(settings);
     let mut now_us = 0;
     for nth in 0.. {
         let mut random = Random::new(draw_key(seed, DOMAIN_BURSTS, 0, nth as u64));
@@ -180,8 +182,9 @@ impl<'s> NodeRotation<'s> {
         let mut disabled = Vec::new();
         for _ in 0..DRAWS_MAX {
             let before = random.clone();
-            let words = fault.draw_fair(random, self.nodes);
-            let Some(act) = (fault.load)(&words, &of).ok().filter(FaultAction::affects_any_node)
+            let parameters = fault.draw_fair(random, self.nodes);
+            let Some(act) =
+                (fault.load)(&parameters, &of).ok().filter(FaultAction::affects_any_node)
             else {
                 continue;
             };
@@ -191,14 +194,14 @@ impl<'s> NodeRotation<'s> {
             }
         }
         // Repeating the draws with the nodes reordered gives the same fault on different nodes.
-        let struck: Vec<String> = self.queue.drain(..disabled.len()).collect();
-        let (mut first, mut rest) = (struck.iter(), self.queue.iter());
-        let is_struck = |at: usize| disabled.iter().any(|id| id.index() == at);
-        let next = |at| if is_struck(at) { first.next() } else { rest.next() };
+        let targets: Vec<String> = self.queue.drain(..disabled.len()).collect();
+        let (mut first, mut rest) = (targets.iter(), self.queue.iter());
+        let is_target = |at: usize| disabled.iter().any(|id| id.index() == at);
+        let next = |at| if is_target(at) { first.next() } else { rest.next() };
         let placed: Vec<String> = (0..self.nodes.len()).filter_map(next).cloned().collect();
-        self.queue.extend(struck);
+        self.queue.extend(targets);
         match fault.draw_fair(&mut shape, &placed) {
-            Value::Object(words) => words,
+            Value::Object(parameters) => parameters,
             _ => Map::new(),
         }
     }

@@ -3,6 +3,7 @@
 use serde_json::json;
 use squall_collections::sort;
 use squall_node::{ActorId, Random, draw_key};
+use squall_world::faults::FaultKind;
 use squall_world::{EventPlan, Plan, Twins};
 
 const DOMAIN_TWINS: u64 = 0x7477_696e_7300_0001;
@@ -31,12 +32,12 @@ pub(super) fn add_partitions(plan: &mut Plan) {
             let identity = twins.identity(node);
             groups[usize::from(sides[identity.index()] == (identity == node))].push(name);
         }
-        let words = json!({ "kind": "twins", "groups": groups });
+        let parameters = json!({ "kind": "twins", "groups": groups });
         plan.events.push(EventPlan {
             id: plan.events.len() as u64 + 1,
-            what: "partition".to_owned(),
-            words: words.as_object().cloned().unwrap_or_default(),
-            ..EventPlan::at(at_us, for_us)
+
+            parameters: parameters.as_object().cloned().unwrap_or_default(),
+            ..EventPlan::at(FaultKind::Partition, at_us, for_us)
         });
         (at_us, round) = (at_us + for_us, round + 1);
     }

@@ -176,8 +176,7 @@ impl Clients {
     pub(super) fn worker_turn(&self, worker: usize, slot: u64) -> Turn {
         // Some kills of a server wait for a write, after the World counts it as down.
         let awaits_write = || {
-            let is_delayed =
-                |it: &Fault| it.needs_file_hooks() || it.family() == Family::DiskFailure;
+            let is_delayed = |it: &Fault| it.needs_file_hooks() || it.family == Family::DiskFailure;
             let has_crash_points = || self.plan.faults().any(is_delayed) || self.has_redeploys();
             self.plan
                 .knobs

@@ -172,7 +172,7 @@ impl ClockChoice {
             NodeChoice::Embedded(node) if is_aimed && !node.promises.is_empty() => {
                 let observed = timing.clone().observe_traffic(settings)?;
                 Ok(Self {
-                    traffic: TrafficSummary { words: Vec::new(), ..observed.traffic },
+                    traffic: TrafficSummary { message_types: Vec::new(), ..observed.traffic },
                     ..timing
                 })
             }

@@ -43,7 +43,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 
 use squall_node::{Launcher, Random, draw_key};
-use squall_world::faults::Fault;
+use squall_world::faults::{Fault, FaultKind};
 use squall_world::{Bounds, End, Finding, Plan, ProcessPool, Report, World};
 
 use self::durability::SyncUsage;
@@ -127,7 +127,7 @@ pub struct HuntRun {
     /// The run's plan.
     pub plan: Arc<Plan>,
     /// The verdict. It is `broken` or `node error` only if there is a finding.
-    pub word: RunVerdict,
+    pub verdict: RunVerdict,
     /// Whether the reactive scheduler chose the requests and faults.
     pub is_reactive: bool,
     /// Whether it repeats the beginning of an earlier run.
@@ -162,7 +162,7 @@ pub struct HuntRun {
     /// The confirmed violation, if any.
     pub finding: Option<HuntFinding>,
     /// The reason for dismissing an apparent violation, if there was one.
-    pub doubt: Option<DismissalReason>,
+    pub dismissal: Option<DismissalReason>,
 }
 
 /// A plan that produces a violation.
@@ -423,7 +423,7 @@ impl Hunt {
     pub fn rerun_plan(&self, mut plan: Plan) -> Result<Option<HuntFinding>, RunError> {
         let has_other_size =
             self.settings.is_fixed(Setting::Nodes) && plan.nodes != self.settings.nodes;
-        if has_other_size || !fault_counts(&plan).keys().all(|kind| self.allows_fault(kind)) {
+        if has_other_size || !fault_counts(&plan).keys().all(|name| self.allows_named_fault(name)) {
             return Ok(None);
         }
         // The program may have gained or lost its need for a shim.
@@ -434,12 +434,17 @@ impl Hunt {
         let checked =
             check_run_without_minimizing(&plan, runner.run(&plan, self.bounds(), World::run)?);
         let is_confirmed =
-            verdict::is_failure(checked.word) && self.confirm_violation(&runner, &plan)?.is_ok();
+            verdict::is_failure(checked.verdict) && self.confirm_violation(&runner, &plan)?.is_ok();
         Ok(is_confirmed.then(|| HuntFinding::new(plan, None, &checked)))
     }
 
-    fn allows_fault(&self, kind: &str) -> bool {
-        self.faults.iter().any(|fault| fault.name == kind) || kind == POWER && self.has_power_loss()
+    fn allows_fault(&self, kind: FaultKind) -> bool {
+        self.faults.iter().any(|fault| fault.kind == kind)
+    }
+
+    /// Like [`Self::allows_fault`], but for a name from [`fault_counts`].
+    fn allows_named_fault(&self, name: &str) -> bool {
+        self.faults.iter().any(|fault| fault.name == name) || name == POWER && self.has_power_loss()
     }
 
     /// Returns the seed of a run's plan, and the generator for all other choices about it.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 use squall_node::Random;
-use squall_world::faults::Family;
+use squall_world::faults::{Family, FaultKind};
 use squall_world::{Edit, EventPlan, NetworkPlan, Plan, Shape};
 
 use super::Hunt;
@@ -14,7 +14,7 @@ use super::scheduler::Scheduler;
 use super::scope::{RunScope, node_profile};
 use super::strategy::Strategy;
 use crate::plan::generate::{Clock, TrafficSummary, plan_with};
-use crate::plan::server_faults::{KILL_BETWEEN_WRITES, POWER};
+use crate::plan::server_faults::POWER;
 use crate::plan::settings::{NodeChoice, Setting, Settings};
 use crate::plan::workloads::descriptor;
 use crate::run::services;
@@ -136,13 +136,13 @@ pub(super) fn may_direct(hunt: &Hunt) -> bool {
 
 /// Returns whether a run may decide the fate of each message. Many of them never arrive in it.
 pub(super) fn may_walk(scope: &RunScope<'_>) -> bool {
-    may_branch(scope.hunt) && (scope.allows("drop") || scope.allows("delay"))
+    may_branch(scope.hunt) && (scope.allows(FaultKind::Drop) || scope.allows(FaultKind::Delay))
 }
 
 /// Returns whether runs can build on earlier ones. That takes messages between nodes, and runs that
 /// repeat.
 pub(super) fn may_branch(hunt: &Hunt) -> bool {
-    may_react(hunt) && hunt.is_deterministic && !hunt.traffic.words.is_empty()
+    may_react(hunt) && hunt.is_deterministic && !hunt.traffic.message_types.is_empty()
 }
 
 /// Returns the scheduler of a run, unless it is an ordinary one. Reactive runs are shorter, so
@@ -155,7 +155,7 @@ pub(super) fn choose_scheduler(
     let Hunt { settings, traffic, .. } = scope.hunt;
     let is_possible = may_react(scope.hunt) && !scope.faults.is_empty();
     // The schedulers react to messages between nodes.
-    let percent = match traffic.words.is_empty() {
+    let percent = match traffic.message_types.is_empty() {
         true => 30,
         // One ordinary run of a program costs as much as eight reactive ones.
         false if settings.has_program() => 95,
@@ -207,9 +207,9 @@ fn add_power_loss(plan: &mut Plan) {
     }
 
     plan.knobs.nodes.power = true;
-    let is_kill = |what: &str| ["kill", KILL_BETWEEN_WRITES].contains(&what);
-    for kill in plan.events.iter_mut().filter(|event| is_kill(&event.what)) {
-        kill.words.insert(POWER.to_owned(), true.into());
+    let is_kill = |kind| matches!(kind, FaultKind::Kill | FaultKind::KillBetweenWrites);
+    for kill in plan.events.iter_mut().filter(|event| is_kill(event.kind)) {
+        kill.parameters.insert(POWER.to_owned(), true.into());
     }
 }
 
@@ -311,7 +311,7 @@ pub(super) fn baseline_plan(scope: &RunScope<'_>, seed: u64) -> Plan {
 /// Returns a short plan whose only faults are partitions, which expose the commonest bugs.
 pub(super) fn partition_plan(hunt: &Hunt, seed: u64) -> Plan {
     let mut settings = settings_for_size(&RunScope::for_run(hunt, 0), CLUSTER_SIZES[0], 1);
-    settings.faults.extend(hunt.faults.iter().filter(|fault| fault.name == "partition"));
+    settings.faults.extend(hunt.faults.iter().filter(|fault| fault.kind == FaultKind::Partition));
     let profile = node_profile(&settings);
     if !hunt.settings.is_fixed(Setting::Rate) {
         let highest = profile.rates.iter().max().copied().unwrap_or(PARTITION_RUN_RATE);
@@ -336,15 +336,10 @@ pub(super) fn stress_plan(hunt: &Hunt) -> Plan {
     let mut plan = plan_with(&settings, hunt.seed, Clock::Wall, &TrafficSummary::default());
     plan.knobs.hunt = true;
     // Handlers overlap only if their messages arrive together, as they do after a pause.
-    for (id, node) in (1..).zip(&plan.nodes).filter(|_| hunt.allows_fault("pause")) {
+    for (id, node) in (1..).zip(&plan.nodes).filter(|_| hunt.allows_fault(FaultKind::Pause)) {
         let period_us = STRESS_MS * 1_000 / (plan.nodes.len() as u64 + 1);
-        let times = EventPlan::at(id * period_us, period_us / 2);
-        plan.events.push(fault_event(
-            id,
-            "pause",
-            json!({ "kind": "one", "nodes": [node] }),
-            times,
-        ));
+        let pause = EventPlan::at(FaultKind::Pause, id * period_us, period_us / 2);
+        plan.events.push(fault_event(id, pause, json!({ "kind": "one", "nodes": [node] })));
     }
     plan
 }
@@ -374,7 +369,7 @@ pub(super) fn ordinary_plan(scope: &RunScope<'_>, seed: u64, random: &mut Random
             .faults
             .retain(|fault| hunt.settings.is_fixed(Setting::Faults) || !fault.affects_services());
         random.shuffle(&mut settings.faults);
-        let crash = settings.faults.iter().copied().rfind(|it| it.family() == Family::Crash);
+        let crash = settings.faults.iter().copied().rfind(|it| it.family == Family::Crash);
         settings.faults.truncate(pick(random, &[1, 2, 2, 3, 4, 6]));
         // Restarts expose more than any one of the many network faults.
         settings.faults.extend(crash.filter(|_| random.below(3) == 0));
@@ -396,9 +391,9 @@ pub(super) fn ordinary_plan(scope: &RunScope<'_>, seed: u64, random: &mut Random
 pub(super) fn services_plan(scope: &RunScope<'_>, seed: u64, random: &mut Random) -> Plan {
     let mut plan = ordinary_plan(&RunScope { faults: Vec::new(), ..*scope }, seed, random);
     for (id, fault) in (1..).zip(scope.faults.iter().filter(|it| it.affects_services())) {
-        let words = (fault.draw)(random, &plan.nodes);
-        let times = EventPlan::at(0, plan.phases.main_ms * 1_000);
-        plan.events.push(fault_event(id, fault.name, words, times));
+        let parameters = (fault.draw)(random, &plan.nodes);
+        let event = EventPlan::at(fault.kind, 0, plan.phases.main_ms * 1_000);
+        plan.events.push(fault_event(id, event, parameters));
     }
     plan
 }
@@ -438,28 +433,31 @@ fn vary_load(hunt: &Hunt, settings: &mut Settings, rates: &[u64], random: &mut R
 /// a reordering in one exchange, for which bursts of faults overlap too rarely.
 fn add_unreliable_network(scope: &RunScope<'_>, plan: &mut Plan, random: &mut Random) {
     let (is_slow, is_lossy) = (random.below(4) == 0, random.below(2) == 0);
-    for kind in ["delay", "drop", "dup", "reorder"] {
-        let is_used = if kind == "delay" { is_slow } else { is_lossy && random.below(4) > 0 };
+    for kind in [FaultKind::Delay, FaultKind::Drop, FaultKind::Dup, FaultKind::Reorder] {
+        let is_used =
+            if kind == FaultKind::Delay { is_slow } else { is_lossy && random.below(4) > 0 };
         if !is_used || !scope.allows(kind) {
             continue;
         }
-        let ppm = if kind == "delay" { 1_000_000 } else { pick(random, &[100_000, 300_000]) };
-        let mut words = json!({ "kind": "all", "nodes": plan.nodes, "ppm": ppm });
-        if kind != "drop" {
-            words["by_us"] = json!([0, 2_000 * pick(random, EXTRA_DELAYS_MS)]);
+        let ppm =
+            if kind == FaultKind::Delay { 1_000_000 } else { pick(random, &[100_000, 300_000]) };
+        let mut parameters = json!({ "kind": "all", "nodes": plan.nodes, "ppm": ppm });
+        if kind != FaultKind::Drop {
+            parameters["by_us"] = json!([0, 2_000 * pick(random, EXTRA_DELAYS_MS)]);
         }
         let id = plan.events.iter().map(|event| event.id).max().unwrap_or(0) + 1;
         plan.events.push(fault_event(
             id,
-            kind,
-            words,
-            EventPlan::at(0, plan.phases.main_ms * 1_000),
+            EventPlan::at(kind, 0, plan.phases.main_ms * 1_000),
+            parameters,
         ));
     }
 }
 
-/// Completes an event that has only its times.
-pub(super) fn fault_event(id: u64, what: &str, words: Value, times: EventPlan) -> EventPlan {
-    let Value::Object(words) = words else { unreachable!("a fault's parameters are an object") };
-    EventPlan { id, what: what.to_owned(), words, ..times }
+/// Gives an event its id and its parameters.
+pub(super) fn fault_event(id: u64, event: EventPlan, parameters: Value) -> EventPlan {
+    let Value::Object(parameters) = parameters else {
+        unreachable!("a fault's parameters are an object")
+    };
+    EventPlan { id, parameters, ..event }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
+use squall_world::faults::FaultKind;
 use squall_world::{Plan, RecordKind};
 
 use super::scope::RunScope;
@@ -67,7 +68,7 @@ impl Hunt {
         let has = |code| checked.findings.iter().any(|(finding, _)| finding.code == code);
         // A program that crashes does not answer `init` either.
         let is_slow = (has("SQ02") || has("SQ03")) && !has("SQ06") && !has("SQ09");
-        if checked.word == RunVerdict::NodeError && is_slow && overload::is_overloaded() {
+        if checked.verdict == RunVerdict::NodeError && is_slow && overload::is_overloaded() {
             return Err(RunError::Environment(
                 "the machine is overloaded, so the nodes did not start in time; try: stop other \
                  programs, or raise --init-timeout"
@@ -90,7 +91,7 @@ impl Hunt {
         let mut needs_faults = needs_any_fault;
         // There may be time for only one run, so skip the first, which has no faults.
         for (done, number) in limits.runs.clone().skip(usize::from(needs_faults)).enumerate() {
-            let plan = Arc::new(match done == 0 && self.allows_fault("partition") {
+            let plan = Arc::new(match done == 0 && self.allows_fault(FaultKind::Partition) {
                 true => plans::partition_plan(self, self.seed_and_random(number).0),
                 // With so few runs, the next ones must already go beyond a challenge.
                 false if needs_any_fault => {
@@ -107,7 +108,7 @@ impl Hunt {
             }
             let run = perform(number, plan)?;
             needs_faults &= run.faults.is_empty();
-            if is_failure(run.word) {
+            if is_failure(run.verdict) {
                 break;
             }
         }

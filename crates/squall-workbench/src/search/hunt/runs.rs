@@ -80,7 +80,9 @@ impl Hunt {
         let events = report.events;
         let (mut run, mut checked) = self.judge(number, &plan, report)?;
         let usual_ms = self.settings.recovery_ms;
-        if plan.phases.recovery_ms < usual_ms && run.word != RunVerdict::Held && run.doubt.is_none()
+        if plan.phases.recovery_ms < usual_ms
+            && run.verdict != RunVerdict::Held
+            && run.dismissal.is_none()
         {
             let mut patient = Plan::clone(&plan);
             patient.phases.recovery_ms = usual_ms;
@@ -93,7 +95,7 @@ impl Hunt {
         }
 
         let is_reactive = decisions.is_some();
-        let has_passed = !verdict::is_failure(run.word) && run.doubt.is_none();
+        let has_passed = !verdict::is_failure(run.verdict) && run.dismissal.is_none();
         if has_passed && self.looks_for_stall(number, strategy, &plan) {
             match self.examine_stall(runner, &plan, &checked, should_stop)? {
                 Some(Stall::Silent(node)) => run.silent_node = Some(node),
@@ -110,13 +112,13 @@ impl Hunt {
             }
         }
 
-        if verdict::is_failure(run.word) {
+        if verdict::is_failure(run.verdict) {
             match self.confirm_violation(runner, &run.plan)? {
                 Ok(word) => {
                     let finding = HuntFinding::new(Arc::clone(&run.plan), decisions, &checked);
-                    (run.word, run.finding) = (word, Some(finding));
+                    (run.verdict, run.finding) = (word, Some(finding));
                 }
-                Err(doubt) => (run.word, run.doubt) = (RunVerdict::Unknown, Some(doubt)),
+                Err(doubt) => (run.verdict, run.dismissal) = (RunVerdict::Unknown, Some(doubt)),
             }
         }
 
@@ -124,7 +126,7 @@ impl Hunt {
         run.is_branch = strategy == Strategy::Branch;
         run.strategy = strategy.name();
         run.events = events;
-        feedback.recording.take_if(|_| run.doubt.is_some() || verdict::is_failure(run.word));
+        feedback.recording.take_if(|_| run.dismissal.is_some() || verdict::is_failure(run.verdict));
         Ok(Some((run, feedback)))
     }
 
@@ -239,7 +241,8 @@ impl Hunt {
         let checked = check_run_without_minimizing(plan, report);
         let mut run = HuntRun { exceptions, ..HuntRun::from_checked(number, plan, &checked) };
         if let Some(why) = own_time {
-            (run.word, run.doubt) = (RunVerdict::Unknown, Some(DismissalReason::OwnTime(why)));
+            (run.verdict, run.dismissal) =
+                (RunVerdict::Unknown, Some(DismissalReason::OwnTime(why)));
         }
         Ok((run, checked))
     }

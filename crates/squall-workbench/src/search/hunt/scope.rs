@@ -3,7 +3,7 @@
 use squall_collections::sort;
 use squall_workloads::maelstrom::{self, Challenge};
 use squall_workloads::profiles::{Profile, find_profile};
-use squall_world::faults::{self, FAULTS, Fault, HuntedOn};
+use squall_world::faults::{self, FAULTS, Fault, FaultKind, HuntedOn};
 
 use super::Hunt;
 use crate::plan::settings::{NodeChoice, Setting, Settings};
@@ -37,8 +37,8 @@ impl<'h> RunScope<'h> {
         scope
     }
 
-    pub(super) fn allows(&self, kind: &str) -> bool {
-        self.faults.iter().any(|fault| fault.name == kind)
+    pub(super) fn allows(&self, kind: FaultKind) -> bool {
+        self.faults.iter().any(|fault| fault.kind == kind)
     }
 }
 
@@ -56,7 +56,7 @@ pub(super) fn allowed_faults(hunt: &Hunt) -> Vec<&'static Fault> {
     let mut kinds = settings.faults.clone();
     if !hunt.settings.is_fixed(Setting::Faults) {
         let may_crash = !profile.optional_faults.contains(&"kill");
-        let is_default = |fault: &&Fault| match fault.hunted_on() {
+        let is_default = |fault: &&Fault| match fault.hunted_on {
             HuntedOn::AnyNode => true,
             HuntedOn::DurableNodes => hunt.stores_data,
             HuntedOn::DurablePrograms => {
@@ -70,11 +70,11 @@ pub(super) fn allowed_faults(hunt: &Hunt) -> Vec<&'static Fault> {
         };
         kinds = FAULTS.iter().filter(is_default).collect();
         kinds.retain(|kind| !profile.optional_faults.contains(&kind.name));
-        sort::by_key(&mut kinds, |kind| kind.hunted_on());
+        sort::by_key(&mut kinds, |kind| kind.hunted_on);
     }
     if let Some(only) = profile.only_faults {
         let listed = || only.iter().filter_map(|name| faults::find(name));
-        kinds.retain(|kind| listed().any(|it| it.family() == kind.family()));
+        kinds.retain(|kind| listed().any(|it| it.family == kind.family));
     }
     kinds.retain(|kind| settings.knobs.clients.pipeline.is_none() || !kind.breaks_message_order());
     kinds

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use squall_collections::SortedMap;
 use squall_world::Plan;
+use squall_world::faults::FaultKind;
 
 use super::director::{Message, MessageState, RunController, Turn, TurnClass, WaitLimit};
 
@@ -67,10 +68,10 @@ pub(super) enum Action {
     },
     CutLink(Link),
     /// The stopped node continues, and this one is paused, killed or slowed down.
-    Stop(Option<(usize, &'static str)>),
+    Stop(Option<(usize, FaultKind)>),
     InterruptWrite {
         node: usize,
-        fault: &'static str,
+        fault: FaultKind,
         point: Option<CrashPoint>,
     },
     Drop(MessageRef),
@@ -298,7 +299,7 @@ impl<'d, 's> ScriptPlayer<'d, 's> {
                 self.director.stop_node(stop.map(|(node, how)| (self.node_mapping[node], how)));
             }
             Action::InterruptWrite { node, fault, point } => {
-                self.director.interrupt_write(self.node_mapping[*node], fault, point.clone());
+                self.director.interrupt_write(self.node_mapping[*node], *fault, point.clone());
             }
             Action::Drop(reference) => {
                 if let Some((index, MessageState::InFlight)) = self.find_message(reference) {

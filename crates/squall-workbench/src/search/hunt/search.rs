@@ -90,7 +90,7 @@ impl Hunt {
 }
 
 fn ends_search(run: &HuntRun) -> bool {
-    run.finding.is_some() || matches!(run.doubt, Some(DismissalReason::OwnTime(_)))
+    run.finding.is_some() || matches!(run.dismissal, Some(DismissalReason::OwnTime(_)))
 }
 
 fn has_expired(deadline: Instant) -> bool {

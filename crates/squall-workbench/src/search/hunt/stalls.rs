@@ -78,7 +78,7 @@ impl Hunt {
             let report = self.run_plan(runner, &plan, should_stop)?;
             let checked = check_run_without_minimizing(&plan, report);
             stall = Some(match find_silent_node(&plan, &checked) {
-                _ if is_failure(checked.word) => Stall::Violation(plan),
+                _ if is_failure(checked.verdict) => Stall::Violation(plan),
                 Some(node) => Stall::Silent(SilentNode { node, plan }),
                 None => return Ok(None),
             });

@@ -13,6 +13,7 @@ use super::guide::SEED_RUNS;
 use super::scope::{CHALLENGE_RUNS, RunScope};
 use super::{BASELINE_INTERVAL, plans};
 use crate::search::hunt::Depth;
+use squall_world::faults::FaultKind;
 
 /// The positions that each strategy has in every block of runs after the first [`SEED_RUNS`]. A run
 /// of episodes costs as much as five to ten others; decision 014 has the measurements.
@@ -91,7 +92,7 @@ impl Strategy {
             return forced.applies(scope).then_some(forced);
         }
 
-        let has_peers = !scope.hunt.traffic.words.is_empty();
+        let has_peers = !scope.hunt.traffic.message_types.is_empty();
         let interval = if has_peers { SERVICES_INTERVAL } else { SERVICES_ONLY_INTERVAL };
         if number % interval == interval - 1 && Services.applies(scope) {
             return Some(Services);
@@ -114,7 +115,7 @@ impl Strategy {
         match self {
             Scheduled | Reactive | Branch => true,
             Handover => may_direct && scope.hunt.settings.nodes.len() > 1,
-            Recovery => may_direct && scope.allows("kill"),
+            Recovery => may_direct && scope.allows(FaultKind::Kill),
             LongHistory => may_direct,
             Services => scope.faults.iter().any(|fault| fault.affects_services()),
             Tiny => plans::may_walk(scope),

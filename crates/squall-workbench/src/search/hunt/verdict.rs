@@ -120,7 +120,7 @@ impl HuntRun {
         let operations = events.filter(|it| it.kind == Kind::Invoke && it.process.is_client());
         // A run that stops after its last request has still tested the workload's guarantee.
         let own = checked.promises.first().map(|(_, outcome)| outcome.verdict);
-        let is_cut = checked.word == RunVerdict::Unknown && checked.end == End::Interrupted;
+        let is_cut = checked.verdict == RunVerdict::Unknown && checked.end == End::Interrupted;
         // A run that omits an operation is not enough for a hunt to hold.
         let is_partial =
             checked.promises.iter().any(|(name, _)| *name == LISTED_OPERATIONS_SUCCEED);
@@ -135,13 +135,13 @@ impl HuntRun {
         Self {
             number,
             plan: Arc::clone(plan),
-            word: match own.filter(|_| is_cut) {
-                _ if is_partial && (is_cut || checked.word == RunVerdict::Held) => {
+            verdict: match own.filter(|_| is_cut) {
+                _ if is_partial && (is_cut || checked.verdict == RunVerdict::Held) => {
                     RunVerdict::NotExercised
                 }
                 Some(Verdict::Held) => RunVerdict::Held,
                 Some(Verdict::NotExercised) => RunVerdict::NotExercised,
-                _ => checked.word,
+                _ => checked.verdict,
             },
             is_reactive: false,
             is_branch: false,
@@ -160,7 +160,7 @@ impl HuntRun {
             goals: checked.goals.clone(),
             exceptions: distinct_exceptions(warnings),
             finding: None,
-            doubt: None,
+            dismissal: None,
         }
     }
 }
@@ -175,7 +175,7 @@ impl Hunt {
     ) -> Result<Result<RunVerdict, DismissalReason>, RunError> {
         for _ in 0..self.attempts_max() {
             let report = runner.build(plan, Bounds::WORKBENCH)?.run();
-            let verdict = check_run_without_minimizing(plan, report).word;
+            let verdict = check_run_without_minimizing(plan, report).verdict;
             if is_failure(verdict) {
                 let is_lasting = self.fails_despite_recovery(runner, plan)?;
                 return Ok(if is_lasting {
@@ -202,7 +202,7 @@ impl Hunt {
         let generous = Arc::new(generous);
         for _ in 0..self.attempts_max() {
             let report = runner.run(&generous, Bounds::WORKBENCH, World::run)?;
-            if is_failure(check_run_without_minimizing(&generous, report).word) {
+            if is_failure(check_run_without_minimizing(&generous, report).verdict) {
                 return Ok(true);
             }
         }

@@ -19,7 +19,7 @@ impl CheckedRun {
                 .and_then(|it| Advice::for_anomaly(anomaly.class, it))
         };
         let is_needed =
-            |fault: &faults::Fault| needed.plan.events.iter().any(|it| it.what == fault.name);
+            |fault: &faults::Fault| needed.plan.events.iter().any(|it| it.kind == fault.kind);
         let (left, out): (Vec<_>, Vec<_>) = faults::FAULTS.iter().partition(|it| is_needed(it));
         let left: Vec<_> = left.into_iter().filter_map(of_fault).collect();
         let out: Vec<_> = out.into_iter().filter_map(of_fault).collect();

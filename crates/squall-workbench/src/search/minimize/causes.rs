@@ -114,9 +114,9 @@ fn keep_requests(trials: &mut Minimizer<'_>, kept: Vec<bool>) {
 
 /// Tries to do without each kind of fault.
 pub(super) fn remove_fault_kinds(trials: &mut Minimizer<'_>) {
-    let kinds = SortedSet::from_iter(trials.best_plan().events.iter().map(|it| it.what.clone()));
+    let kinds = SortedSet::from_iter(trials.best_plan().events.iter().map(|it| it.kind));
     for kind in kinds {
-        trials.try_change(|plan| plan.events.retain(|event| event.what != kind));
+        trials.try_change(|plan| plan.events.retain(|event| event.kind != kind));
     }
 }
 

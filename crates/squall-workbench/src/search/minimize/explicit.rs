@@ -3,7 +3,7 @@
 
 use squall_collections::SortedMap;
 use squall_node::ActorId;
-use squall_world::faults::{Family, Fault};
+use squall_world::faults::Family;
 use squall_world::{
     Edit, EventPlan, LateDelivery, MessageDelay, MessageSelector, Observation, Plan, RecordKind,
     Stage, World,
@@ -88,8 +88,7 @@ impl ExplicitParts {
 
 /// Returns whether an event affects random messages for a period.
 pub(super) fn is_window(event: &EventPlan) -> bool {
-    let family = event.fault().map(Fault::family);
-    matches!(family, Some(Family::Loss | Family::Duplication | Family::Delay))
+    matches!(event.fault().family, Family::Loss | Family::Duplication | Family::Delay)
 }
 
 /// Returns the messages, by id.

@@ -295,7 +295,7 @@ fn restrict_to_slots(ops: &mut OpsPlan, slots: &[u64]) {
 pub(super) fn minimize_fault_targets(trials: &mut Minimizer<'_>) {
     for at in 0..trials.best_plan().events.len() {
         let param = |trials: &Minimizer<'_>, name: &str| {
-            trials.best_plan().events[at].words.get(name).cloned()
+            trials.best_plan().events[at].parameters.get(name).cloned()
         };
         if let Some(Value::Array(nodes)) = param(trials, "nodes") {
             minimize_list(nodes, |rest| {
@@ -310,7 +310,7 @@ pub(super) fn minimize_fault_targets(trials: &mut Minimizer<'_>) {
 }
 
 fn set_event_param(plan: &mut Plan, event: usize, name: &str, value: Value) {
-    plan.events[event].words.insert(name.to_owned(), value);
+    plan.events[event].parameters.insert(name.to_owned(), value);
 }
 
 /// Rounds times, as coarsely as possible.

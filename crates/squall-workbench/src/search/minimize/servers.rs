@@ -158,8 +158,10 @@ fn remove_earlier_episodes(trials: &mut Minimizer<'_>) {
         shifts.clone().any(|shift| {
             trials.try_change(|plan| {
                 remove_period(plan, 0, *at_us);
-                for words in plan.events.iter_mut().flat_map(|event| event.words.values_mut()) {
-                    shift_names(words, &plan.nodes, shift);
+                for parameters in
+                    plan.events.iter_mut().flat_map(|event| event.parameters.values_mut())
+                {
+                    shift_names(parameters, &plan.nodes, shift);
                 }
             })
         })

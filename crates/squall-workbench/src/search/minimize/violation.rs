@@ -25,7 +25,7 @@ impl ViolationKind {
     /// Returns the violated guarantee that the plan expects, or else the first violated one. If all
     /// guarantees held, returns a failed node or metric assertion.
     pub(super) fn from_run(plan: &Plan, checked: &CheckedRun) -> Option<Self> {
-        if checked.word != RunVerdict::Broken {
+        if checked.verdict != RunVerdict::Broken {
             return None;
         }
         // A lesson's invariant names the cause, so it must survive even if an anomaly does not.
@@ -60,7 +60,8 @@ impl ViolationKind {
     pub(crate) fn from_failed_run(plan: &Plan, checked: &CheckedRun) -> Option<Self> {
         let mut codes = checked.findings.iter().map(|(finding, _)| finding.code);
         let error = Self::NodeError(codes.find(|code| NODE_ERRORS.contains(code)));
-        Self::from_run(plan, checked).or((checked.word == RunVerdict::NodeError).then_some(error))
+        Self::from_run(plan, checked)
+            .or((checked.verdict == RunVerdict::NodeError).then_some(error))
     }
 
     const fn verdict(&self) -> RunVerdict {
@@ -69,7 +70,7 @@ impl ViolationKind {
 
     /// Returns whether `checked` has the same violation.
     pub(crate) fn occurs_in(&self, checked: &CheckedRun) -> bool {
-        checked.word == self.verdict()
+        checked.verdict == self.verdict()
             && match self {
                 Self::Guarantee(name, class) => checked.outcome(name).is_some_and(|outcome| {
                     let mut classes = outcome.anomalies.iter().filter(is_violation);

@@ -7,7 +7,7 @@ use squall_terminal::exit::Failure;
 use squall_world::Plan;
 use squall_world::faults::Family;
 use squall_world::real::{
-    CHECK_CRASHED, CHECK_FAILED, CHECK_UNSETTLED, NEVER_FINISHES, NEVER_RECOVERS, REDEPLOY_FAULT,
+    CHECK_CRASHED, CHECK_FAILED, CHECK_UNSETTLED, NEVER_FINISHES, NEVER_RECOVERS,
 };
 use squall_world::variations::Variation;
 
@@ -18,7 +18,7 @@ use super::search::now;
 use super::shapes::restarts;
 use super::strategy::BLOCK_RUNS;
 use super::{Executor, SearchedRun, ServerHunt, ServerRun};
-use crate::plan::server_faults::{LEADER_SUFFIX, POWER, TORN_WRITE, family, with_events};
+use crate::plan::server_faults::{LEADER_SUFFIX, POWER, REDEPLOY, TORN_WRITE, family, with_events};
 use crate::search::hunt::{DismissalReason, Limits};
 use crate::search::minimize::shrink_on_servers;
 use crate::verdict::fault_spans::fault_name;
@@ -90,7 +90,7 @@ impl ServerHunt {
         let mut hurried = plan.clone();
         // Some runs wait longer, because late work can also do damage.
         if !self.has_fixed_length && number % (BLOCK_RUNS + 1) != 1 {
-            let has_restart = plan.events.iter().any(|event| restarts(&event.what));
+            let has_restart = plan.events.iter().any(|event| restarts(event.kind.name()));
             let short_ms = if has_restart { RESTART_RECOVERY_MS } else { SHORT_RECOVERY_MS };
             hurried.phases.recovery_ms = plan.phases.recovery_ms.min(short_ms);
         }
@@ -118,7 +118,7 @@ impl ServerHunt {
             return Ok(SearchedRun::new(number, compare_without_faults(executor, run)?));
         }
 
-        let is_doubtful = run.has_failed() || run.checked.word == RunVerdict::Unknown;
+        let is_doubtful = run.has_failed() || run.checked.verdict == RunVerdict::Unknown;
         // No amount of time excuses a crash or a failed assertion.
         let is_definite = !run.checked.exits.is_empty()
             || run.checked.findings.iter().any(|(it, _)| it.is_assertion());
@@ -132,7 +132,7 @@ impl ServerHunt {
             return Ok(SearchedRun::new(number, compare_without_faults(executor, run)?));
         };
         let mut result = SearchedRun::new(number, recovered);
-        result.summary.doubt = Some(DismissalReason::SlowRecovery);
+        result.summary.dismissal = Some(DismissalReason::SlowRecovery);
         Ok(result)
     }
 
@@ -193,7 +193,7 @@ impl ServerHunt {
         stop: &AtomicBool,
     ) -> Option<ServerRun> {
         let loses_power =
-            found.plan.events.iter().any(|it| it.words.get("power") == Some(&true.into()));
+            found.plan.events.iter().any(|it| it.parameters.get("power") == Some(&true.into()));
         if !loses_power || !found.plan.variations().contains(&Variation::UnorderedMetadata) {
             return None;
         }
@@ -265,7 +265,7 @@ impl ServerHunt {
             // Shrinking may have turned a power loss into a kill.
             self.faults.iter().any(|fault| plain(fault) == name)
                 || family(&name) == Family::Crash
-                    && ![TORN_WRITE, REDEPLOY_FAULT].contains(&&*name)
+                    && ![TORN_WRITE, REDEPLOY].contains(&&*name)
                     && self.has_fault(POWER)
         };
         let applies = plan.events.iter().all(is_hunted)

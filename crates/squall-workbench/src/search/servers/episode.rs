@@ -4,9 +4,9 @@
 use serde_json::{Value, json};
 use squall_collections::sort;
 use squall_node::Random;
-use squall_world::faults::{self, Family, OnServers};
+use squall_world::faults::{self, Family, FaultKind, OnServers};
 use squall_world::knobs::LoadChange;
-use squall_world::real::{STALL_FAULT, STALL_POINTS};
+use squall_world::real::STALL_POINTS;
 use squall_world::variations::{Reseed, Variation};
 use squall_world::{EventPlan, Plan};
 
@@ -15,8 +15,8 @@ use super::load::{LEADING_REQUESTS, Load, TRAILING_REQUESTS};
 use super::schedules::targets;
 use crate::plan::manual::ManualActions;
 use crate::plan::server_faults::{
-    KILL_BETWEEN_WRITES, LEADER_SUFFIX, POWER, TORN_WRITE, corruptible_nodes, family, on_servers,
-    set_leader_faults,
+    KILL_BETWEEN_WRITES, LEADER_SUFFIX, POWER, STALL, TORN_WRITE, corruptible_nodes, family,
+    on_servers, set_leader_faults,
 };
 
 pub(super) const MS: u64 = 1_000;
@@ -139,7 +139,7 @@ impl<'h> Episode<'h> {
         let kind = name.trim_end_matches(LEADER_SUFFIX);
         let is_command = self.hunt.custom_faults.defines(kind);
         // A command may erase a node's data, and no cluster survives that on a majority.
-        let may_erase = |event: &EventPlan| match family(&event.what) {
+        let may_erase = |event: &EventPlan| match event.fault().family {
             Family::Command => is_command || family(kind) == Family::Corruption,
             other => other == Family::Corruption && is_command,
         };
@@ -161,9 +161,9 @@ impl<'h> Episode<'h> {
         }
         let mut event = self.hunt.custom_faults.build_event(kind, &nodes, &all);
         if let Some(fault) = faults::find(kind).filter(|_| !needs_only_nodes(kind))
-            && let Value::Object(words) = (fault.draw)(&mut self.random, &all)
+            && let Value::Object(parameters) = (fault.draw)(&mut self.random, &all)
         {
-            event.words = words;
+            event.parameters = parameters;
         }
         let id = self.plan.events.iter().map(|event| event.id).max().unwrap_or(0) + 1;
         self.aimed_ids.extend((kind != name).then_some(id));
@@ -174,13 +174,13 @@ impl<'h> Episode<'h> {
     /// Aims the kill between writes that was added last at a named crash point.
     pub(super) fn set_crash_point(&mut self, point: &str) {
         if let Some(event) = self.plan.events.last_mut() {
-            event.words.remove("sent");
+            event.parameters.remove("sent");
         }
         self.set("point", point.into());
     }
 
     fn draw_parameters(&mut self, kind: &str) {
-        if kind == STALL_FAULT {
+        if kind == STALL {
             let point = json!(self.random.pick(&STALL_POINTS));
             let after = self.draw_scaled(8, 3) - 8;
             let is_process = self.one_in(5);
@@ -204,13 +204,10 @@ impl<'h> Episode<'h> {
 
     /// Sets a parameter of the fault that was added last.
     pub(super) fn set(&mut self, name: &str, value: Value) {
-        if let Some(event) = self
-            .plan
-            .events
-            .last_mut()
-            .filter(|event| event.fault().is_some_and(|fault| fault.words.contains(&name)))
+        if let Some(event) =
+            self.plan.events.last_mut().filter(|event| event.fault().keys.contains(&name))
         {
-            event.words.insert(name.to_owned(), value);
+            event.parameters.insert(name.to_owned(), value);
         }
     }
 
@@ -256,7 +253,7 @@ impl<'h> Episode<'h> {
 /// Returns the plan that ends just before a plan's final restart, if it has one.
 pub(super) fn without_final_restart(plan: &Plan) -> Option<Plan> {
     let (last, earlier) = plan.events.split_last()?;
-    let at_us = last.at_us.filter(|_| last.what == "kill" && last.for_us == RESTART_US)?;
+    let at_us = last.at_us.filter(|_| last.kind == FaultKind::Kill && last.for_us == RESTART_US)?;
     if (at_us + 2 * RESTART_US).div_ceil(MS) != plan.phases.main_ms {
         return None;
     }

@@ -8,7 +8,6 @@ use std::sync::Arc;
 use squall_collections::SortedMap;
 use squall_node::{Random, draw_key, hash_text};
 use squall_world::Plan;
-use squall_world::real::STALL_FAULT;
 use squall_world::variations::SignalKind::{ClockSite, CrashPoint, Goal, LogLine};
 use squall_world::variations::{Boot, Signal, SignalKind};
 
@@ -18,7 +17,7 @@ use super::load::requests_before;
 use super::shapes::restarts;
 use super::strategy::{BLOCK_RUNS, Choice, Strategy};
 use super::{Executor, ServerHunt, ServerRun};
-use crate::plan::server_faults::{KILL_BETWEEN_WRITES, POWER};
+use crate::plan::server_faults::{KILL_BETWEEN_WRITES, POWER, STALL};
 use crate::verdict::results::RunVerdict;
 
 const DOMAIN: u64 = 0x6578_706c_6f72_6501;
@@ -294,7 +293,7 @@ impl<'h> Explorer<'h> {
         let has_fault = match kind {
             CrashPoint => self.hunt.has_fault(POWER) || self.hunt.has_fault(KILL_BETWEEN_WRITES),
             Goal => true,
-            _ => self.hunt.has_fault(STALL_FAULT),
+            _ => self.hunt.has_fault(STALL),
         };
         let is_eligible = |seen: &&mut SeenSignal| {
             has_fault && seen.plan.is_some() && seen.signal.kind == kind && seen.tries < tries_max
@@ -343,7 +342,7 @@ impl<'h> Explorer<'h> {
         self.runs += 1;
         self.total_cost += run.cost;
         let plan = Arc::new(candidate.plan.clone());
-        let is_sound = matches!(run.checked.word, RunVerdict::Held | RunVerdict::NotExercised);
+        let is_sound = matches!(run.checked.verdict, RunVerdict::Held | RunVerdict::NotExercised);
         let is_outage = candidate.strategy == Strategy::Outage;
         let is_extensible = |at_us| is_sound && !is_outage && can_extend(&plan, at_us);
         self.parents.extend(is_extensible(plan.phases.main_ms * MS).then(|| Arc::clone(&plan)));
@@ -376,7 +375,7 @@ impl<'h> Explorer<'h> {
             if signal.kind != LogLine && is_better && is_extensible(signal.at_us) {
                 seen.is_used = false;
                 let earlier = plan.events.iter().filter(|event| event.at_us < Some(signal.at_us));
-                seen.restarts = earlier.filter(|event| restarts(&event.what)).count() as u64;
+                seen.restarts = earlier.filter(|event| restarts(event.kind.name())).count() as u64;
                 seen.signal = signal.clone();
                 seen.plan = Some(Arc::clone(&plan));
             }

@@ -137,7 +137,7 @@ impl Executor for SameFinding<'_> {
         let mut run = self.inner.run(plan, branch_times_us)?;
         let is_other = self.hunt.keeps_going && self.hunt.signature(&run) != self.signature;
         if run.has_failed() && is_other || self.hunt.find_acceptance(&run).is_some() {
-            run.checked.word = RunVerdict::Unknown;
+            run.checked.verdict = RunVerdict::Unknown;
         }
         Ok(run)
     }

@@ -47,7 +47,8 @@ impl ServerHunt {
         };
         let waits = crash == KILL_BETWEEN_WRITES;
         let mut kill = event(crash, &crashing[..1], [if waits { 25 } else { 45 }, 55]);
-        kill.words.extend(waits.then(|| ("operation".to_owned(), json!(random.pick(&OPERATIONS)))));
+        kill.parameters
+            .extend(waits.then(|| ("operation".to_owned(), json!(random.pick(&OPERATIONS)))));
         let events =
             [event("partition", behind, [5, 55]), kill, event("partition", ahead, [54, 90])];
         let factor =

@@ -136,7 +136,7 @@ impl ServerRun {
     /// Returns whether the run is a finding.
     #[must_use]
     pub const fn has_failed(&self) -> bool {
-        matches!(self.checked.word, RunVerdict::Broken | RunVerdict::NodeError)
+        matches!(self.checked.verdict, RunVerdict::Broken | RunVerdict::NodeError)
     }
 }
 

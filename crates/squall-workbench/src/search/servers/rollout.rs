@@ -1,8 +1,7 @@
 //! The first run with redeploys, which replaces one service after another.
 
-use squall_world::real::REDEPLOY_FAULT;
-
 use super::episode::{Episode, MS};
+use crate::plan::server_faults::REDEPLOY;
 
 /// A rollout replaces at most this many services. Later runs reach the others.
 const SERVICES_MAX: usize = 8;
@@ -19,7 +18,7 @@ impl Episode<'_> {
         let (front, back): (Vec<_>, Vec<_>) = nodes.partition(|node| self.plan.is_target(node));
 
         for node in front.into_iter().chain(back).take(SERVICES_MAX) {
-            self.add(REDEPLOY_FAULT, &[node], DOWNTIME_US);
+            self.add(REDEPLOY, &[node], DOWNTIME_US);
             self.now_us += INTERVAL_US;
         }
     }

@@ -127,7 +127,7 @@ impl ServerHunt {
             let mut result = SearchedRun::new(number, run);
             if stop.load(Ordering::Relaxed) {
                 // An interrupted run may not have reached its check, so it has not held.
-                result.summary.word = result.run.checked.word;
+                result.summary.verdict = result.run.checked.verdict;
             }
             each(result);
             if is_last || limits.deadline.is_some_and(|it| now() + (now() - begun) > it) {

@@ -2,12 +2,13 @@
 
 use serde_json::json;
 use squall_world::faults::{Family, Property};
-use squall_world::real::{STALL_FAULT, STALL_SYNC_FAULT};
 use squall_world::variations::{Signal, Variation};
 
 use super::episode::{Episode, MS};
 use super::load::LEADING_REQUESTS;
-use crate::plan::server_faults::{KILL_BETWEEN_WRITES, LEADER_SUFFIX, POWER, family, has};
+use crate::plan::server_faults::{
+    KILL_BETWEEN_WRITES, LEADER_SUFFIX, POWER, STALL, STALL_SYNC, family, has,
+};
 use crate::search::by_share;
 
 /// A fault of this length outlasts most election timeouts.
@@ -37,8 +38,8 @@ const SHAPES: [(Shape, u64); 6] = [
     (Shape::Flip, 1),
     (Shape::Nested, 5),
     (Shape::Series, 7),
-    (Shape::ReorderedEnd(STALL_FAULT), 1),
-    (Shape::ReorderedEnd(STALL_SYNC_FAULT), 1),
+    (Shape::ReorderedEnd(STALL), 1),
+    (Shape::ReorderedEnd(STALL_SYNC), 1),
 ];
 
 fn family_of(name: &str) -> Family {
@@ -108,8 +109,8 @@ impl<'h> Episode<'h> {
         if has(name, Property::ReplacesContainer) {
             return self.rollout();
         }
-        let has_no_failover = name == STALL_FAULT && self.plan.nodes.len() == 1;
-        if (name == STALL_SYNC_FAULT || has_no_failover) && self.reorder_last_requests(name) {
+        let has_no_failover = name == STALL && self.plan.nodes.len() == 1;
+        if (name == STALL_SYNC || has_no_failover) && self.reorder_last_requests(name) {
             return;
         }
         self.set_load(2, if restarts(name) { 2 } else { 1 });
@@ -122,7 +123,7 @@ impl<'h> Episode<'h> {
         let dependency = nodes.iter().position(|node| !self.plan.is_target(node));
         nodes.swap(0, dependency.unwrap_or(0));
         self.add(&self.aimed(name), &nodes[..1], FAILOVER_US);
-        if name == STALL_FAULT {
+        if name == STALL {
             // Every server has such points.
             self.set("point", "transfer".into());
         }
@@ -157,7 +158,7 @@ impl<'h> Episode<'h> {
         self.add(stall, &nodes[..1], STALL_US);
         self.set("point", "transfer".into());
         // A stalled disk blocks every client, and a request that waits for one would come last.
-        let requests = if stall == STALL_FAULT { 20 } else { 3 };
+        let requests = if stall == STALL { 20 } else { 3 };
         self.load_end_us = Some(self.now_us + self.load.time_for(requests).min(STALL_US));
         self.restarts_at_end = true;
         true
@@ -184,8 +185,8 @@ impl<'h> Episode<'h> {
     /// Adds a fault within another. In particular, a stalled thread then continues its work in a
     /// cluster that has moved on.
     fn nested_faults(&mut self) -> Option<()> {
-        let is_stall = self.hunt.has_fault(STALL_FAULT) && !self.one_in(3);
-        let outer = if is_stall { STALL_FAULT } else { self.pick_fault(&|_| true)? };
+        let is_stall = self.hunt.has_fault(STALL) && !self.one_in(3);
+        let outer = if is_stall { STALL } else { self.pick_fault(&|_| true)? };
         let inner = if is_stall { self.pick_isolation() } else { self.pick_fault(&|_| true) };
         let inner = inner.unwrap_or(outer);
         let is_same_node = is_stall || !restarts(outer) && outer != inner && self.one_in(2);
@@ -229,11 +230,7 @@ impl<'h> Episode<'h> {
 
     /// Adds faults that outlast leases and sessions: between 20 s and over five minutes.
     pub(super) fn outages(&mut self, is_first: bool) -> Option<()> {
-        if !is_first
-            && self.hunt.is_application()
-            && self.hunt.has_fault(STALL_FAULT)
-            && self.one_in(2)
-        {
+        if !is_first && self.hunt.is_application() && self.hunt.has_fault(STALL) && self.one_in(2) {
             self.stall_busy_nodes();
             return Some(());
         }
@@ -263,7 +260,7 @@ impl<'h> Episode<'h> {
         for node in nodes.chunks(1).take(OUTAGES_MAX) {
             let for_us = self.draw_scaled(40_000, 1) * MS;
             let transfers = self.draw_scaled(4, 3);
-            self.add(STALL_FAULT, node, for_us);
+            self.add(STALL, node, for_us);
             self.set("point", "transfer".into());
             self.set("after", transfers.into());
             self.set("process", true.into());
@@ -292,7 +289,7 @@ impl<'h> Episode<'h> {
         let node = [self.plan.nodes[site.node].clone()];
         let [before_us, inner_us, after_us] = self.draw_nested_lengths();
         self.now_us = start_us;
-        self.add(STALL_FAULT, &node, before_us + inner_us + after_us);
+        self.add(STALL, &node, before_us + inner_us + after_us);
         self.set("point", "wall-clock".into());
         self.set("site", json!(site.text));
         self.set("after", 0.into());

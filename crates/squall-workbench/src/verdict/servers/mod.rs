@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use squall_check::{Anomaly, Class, Outcome, Reason, ReasonCode, Verdict};
 use squall_collections::{SortedMap, SortedSet};
 use squall_history::{Kind, Operation, Value};
-use squall_world::faults::{Family, Fault};
+use squall_world::faults::Family;
 use squall_world::knobs::Knobs;
 use squall_world::operations::OPERATIONS;
 use squall_world::real::{
@@ -214,22 +214,22 @@ pub(crate) fn check_faults_exercised(
 /// Returns why a fault on real servers did not count, given that it did not.
 #[must_use]
 pub fn explain_idle_fault(plan: &Plan, event: &EventPlan) -> &'static str {
-    match (diagnose_idle_fault(plan, event), event.fault().map(Fault::family)) {
+    match (diagnose_idle_fault(plan, event), event.fault().family) {
         (Some((why, _)), _) => why,
-        (None, Some(Family::LostResponse)) => "it discarded no response",
-        (None, Some(Family::Stall)) => "no thread reached such a point",
-        (None, Some(Family::DiskFailure)) => "no call on a file failed",
-        (None, Some(Family::Reset)) => "it found no connection",
+        (None, Family::LostResponse) => "it discarded no response",
+        (None, Family::Stall) => "no thread reached such a point",
+        (None, Family::DiskFailure) => "no call on a file failed",
+        (None, Family::Reset) => "it found no connection",
         _ if fault_name(plan, event) == POWER => NOTHING_WRITTEN,
-        (None, Some(Family::Crash | Family::Pause)) => "it affected no node",
+        (None, Family::Crash | Family::Pause) => "it affected no node",
         (None, _) => "it affected no packet",
     }
 }
 
 /// Returns why a fault had no effect and how to change that, if its kind must have one.
 fn diagnose_idle_fault(plan: &Plan, event: &EventPlan) -> Option<(&'static str, &'static str)> {
-    let (fault, store) = (event.fault()?, "make the servers keep their data in {dir}");
-    Some(match fault.family() {
+    let (fault, store) = (event.fault(), "make the servers keep their data in {dir}");
+    Some(match fault.family {
         Family::Command if plan.targets_leader(event) => (
             "its command failed, or there was no leader",
             "read node-logs/commands.log, and check the leader setting",

@@ -80,7 +80,7 @@ fn constant_answers_are_rejected() {
             let needs_faults = ["election", "membership"].contains(&node.workload);
             let settings =
                 if needs_faults { outage_settings(node) } else { fault_free_settings(node) };
-            run(&settings, ConstantResponses(responses)).0.word
+            run(&settings, ConstantResponses(responses)).0.verdict
         });
     }
 }
@@ -94,7 +94,7 @@ fn outage_settings(node: &'static BuiltInNode) -> Settings {
 #[test]
 #[ignore = "slow: a long run for each built-in node"]
 fn single_copy_is_rejected_when_each_node_is_isolated_in_turn() {
-    assert_rejected(&[], |node| run(&outage_settings(node), NoReplication).0.word);
+    assert_rejected(&[], |node| run(&outage_settings(node), NoReplication).0.verdict);
 }
 
 #[test]
@@ -103,7 +103,7 @@ fn one_copy_on_the_first_node_is_correct_without_faults() {
         let node = squall_workbench::nodes::for_workload(node).next().unwrap();
         let checked = run(&fault_free_settings(node), NoReplication).0;
         assert_eq!(
-            checked.word,
+            checked.verdict,
             RunVerdict::Held,
             "{}: {:?}",
             node.name,
@@ -119,7 +119,7 @@ fn replicated_nodes_survive_the_same_outages() {
     for node in nodes.filter(|node| replicated.contains(&node.name)) {
         let checked = run(&outage_settings(node), ResponseRecorder::default()).0;
         assert_eq!(
-            checked.word,
+            checked.verdict,
             RunVerdict::Held,
             "{}: {:?}",
             node.name,
@@ -131,10 +131,10 @@ fn replicated_nodes_survive_the_same_outages() {
 #[test]
 fn nodes_that_send_no_messages_are_rejected() {
     let independent: Vec<_> = DESCRIPTORS.iter().flat_map(|it| it.independent).copied().collect();
-    assert_rejected(&independent, |node| run(&fault_free_settings(node), NoPeerMessages).0.word);
+    assert_rejected(&independent, |node| run(&fault_free_settings(node), NoPeerMessages).0.verdict);
 }
 
 #[test]
 fn nodes_that_refuse_most_requests_are_rejected() {
-    assert_rejected(&[], |node| run(&fault_free_settings(node), MostlyRefusingNode).0.word);
+    assert_rejected(&[], |node| run(&fault_free_settings(node), MostlyRefusingNode).0.verdict);
 }

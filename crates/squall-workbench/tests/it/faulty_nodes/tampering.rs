@@ -158,7 +158,7 @@ fn run_forgeries(workload: &Workload, forgeries_max: usize) -> ForgeryResults {
         let settings = fault_free_settings(node);
         let (checked, ResponseRecorder(responses)) = run(&settings, ResponseRecorder::default());
         assert_eq!(
-            checked.word,
+            checked.verdict,
             RunVerdict::Held,
             "{}: {:?}",
             node.name,
@@ -181,7 +181,7 @@ fn run_forgeries(workload: &Workload, forgeries_max: usize) -> ForgeryResults {
                         Repeated => value(&places[at - 1]).cloned(),
                     };
                     let forger = Forger { location: places[at].clone(), value, responses_seen: 0 };
-                    let word = run(&settings, forger).0.word;
+                    let word = run(&settings, forger).0.verdict;
                     tried += 1;
                     if !is_rejected(word) {
                         let (name, response) = (workload.name, &responses[places[at].0]);

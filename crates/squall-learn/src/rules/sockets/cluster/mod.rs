@@ -141,7 +141,7 @@ impl Cluster {
     fn delay(&self, delay: Duration) {
         let delay_ns = u64::try_from(delay.as_nanos()).unwrap_or(u64::MAX / 2);
         self.begin_network_fault(&FaultAction::Disturb(NetworkFault {
-            trouble: NetworkFaultEffect::Delay,
+            effect: NetworkFaultEffect::Delay,
             nodes: (0..self.machines.nodes().len()).map(actor_id).collect(),
             ppm: EVERY_PACKET_PPM,
             by_ns: [delay_ns; 2],

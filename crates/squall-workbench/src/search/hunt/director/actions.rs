@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use serde_json::{Value, json};
+use squall_world::faults::FaultKind;
 use squall_world::{Edit, EventPlan, LateDelivery, MessageSelector, Plan};
 
 use super::super::plans::{REACTIVE_MAIN_MS, fault_event};
@@ -16,8 +17,10 @@ use squall_world::knobs::{ClientAction, ManualRequest};
 /// The length of a fault that lasts until the director ends it, in µs.
 const OPEN_ENDED_US: u64 = REACTIVE_MAIN_MS * 1_000;
 /// The faults that hold up a node's messages, each with their share and the range of the delays.
-const SLOWDOWNS: [(&str, u64, [u64; 2]); 2] =
-    [("reorder", 350_000, [20_000, 900_000]), ("service-delay", 1_000_000, [500_000, 3_000_000])];
+const SLOWDOWNS: [(FaultKind, u64, [u64; 2]); 2] = [
+    (FaultKind::Reorder, 350_000, [20_000, 900_000]),
+    (FaultKind::ServiceDelay, 1_000_000, [500_000, 3_000_000]),
+];
 
 impl RunController<'_> {
     /// Sends a client request to a node; see [`ManualRequest`].
@@ -43,9 +46,9 @@ impl RunController<'_> {
                 let nodes = nodes.filter(|(index, _)| group.contains(index) == is_inside);
                 nodes.map(|(_, name)| name).collect::<Vec<_>>()
             };
-            let words = json!({ "kind": "majority", "groups": [side(false), side(true)] });
-            let times = EventPlan::at(at_us, OPEN_ENDED_US);
-            self.partition = Some(self.add_fault("partition", words, times));
+            let parameters = json!({ "kind": "majority", "groups": [side(false), side(true)] });
+            let event = EventPlan::at(FaultKind::Partition, at_us, OPEN_ENDED_US);
+            self.partition = Some(self.add_fault(event, parameters));
         }
     }
 
@@ -54,32 +57,37 @@ impl RunController<'_> {
         let Some(at_us) = self.record_action(Action::CutLink(link)) else { return };
         self.heal(at_us);
         let [from, to] = [link.from, link.to].map(|node| self.plan().nodes[node].as_str());
-        let (what, words) = match link.is_one_way {
-            true => ("partition-one-way", json!({ "kind": "link", "blocked": { to: [from] } })),
-            false => {
-                ("partition-link", json!({ "kind": "link", "blocked": { to: [from], from: [to] } }))
+        let (what, parameters) = match link.is_one_way {
+            true => {
+                (FaultKind::PartitionOneWay, json!({ "kind": "link", "blocked": { to: [from] } }))
             }
+            false => (
+                FaultKind::PartitionLink,
+                json!({ "kind": "link", "blocked": { to: [from], from: [to] } }),
+            ),
         };
-        self.partition = Some(self.add_fault(what, words, EventPlan::at(at_us, OPEN_ENDED_US)));
+        self.partition =
+            Some(self.add_fault(EventPlan::at(what, at_us, OPEN_ENDED_US), parameters));
     }
 
     /// Lets the stopped node continue, and applies a fault to another, if that is given: `pause`,
     /// `kill`, or one of the [`SLOWDOWNS`].
-    pub(in super::super) fn stop_node(&mut self, stop: Option<(usize, &'static str)>) {
+    pub(in super::super) fn stop_node(&mut self, stop: Option<(usize, FaultKind)>) {
         if stop.is_none() && self.stop.is_none() {
             return;
         }
         let Some(at_us) = self.record_action(Action::Stop(stop)) else { return };
         self.resume(at_us);
         if let Some((node, fault)) = stop {
-            let mut words = json!({ "kind": "one", "nodes": [self.plan().nodes[node]] });
-            if fault == "kill" {
-                words["power"] = self.plan().knobs.nodes.power.into();
+            let mut parameters = json!({ "kind": "one", "nodes": [self.plan().nodes[node]] });
+            if fault == FaultKind::Kill {
+                parameters["power"] = self.plan().knobs.nodes.power.into();
             } else if let Some((_, ppm, by_us)) = SLOWDOWNS.iter().find(|it| it.0 == fault) {
-                words["ppm"] = json!(ppm);
-                words["by_us"] = json!(by_us);
+                parameters["ppm"] = json!(ppm);
+                parameters["by_us"] = json!(by_us);
             }
-            self.stop = Some(self.add_fault(fault, words, EventPlan::at(at_us, OPEN_ENDED_US)));
+            self.stop =
+                Some(self.add_fault(EventPlan::at(fault, at_us, OPEN_ENDED_US), parameters));
         }
     }
 
@@ -89,8 +97,8 @@ impl RunController<'_> {
             return;
         }
         let at_us = self.reserve_microsecond();
-        let words = json!({ "kind": "all", "nodes": self.plan().nodes });
-        self.add_fault("pause", words, EventPlan::at(at_us, ns / 1_000));
+        let parameters = json!({ "kind": "all", "nodes": self.plan().nodes });
+        self.add_fault(EventPlan::at(FaultKind::Pause, at_us, ns / 1_000), parameters);
         // The cluster is idle only once the nodes have continued.
         self.active_ns += ns;
         self.clock_ns = self.active_ns;
@@ -101,8 +109,8 @@ impl RunController<'_> {
         let Some(at_us) = self.record_action(Action::Restart { node, loses_power }) else { return };
         let name = &self.plan().nodes[node];
         let loses_power = loses_power || self.plan().knobs.nodes.power;
-        let words = json!({ "kind": "one", "nodes": [name], "power": loses_power });
-        self.add_fault("kill", words, EventPlan::at(at_us, 1));
+        let parameters = json!({ "kind": "one", "nodes": [name], "power": loses_power });
+        self.add_fault(EventPlan::at(FaultKind::Kill, at_us, 1), parameters);
         self.reserve_microsecond();
     }
 
@@ -110,7 +118,7 @@ impl RunController<'_> {
     pub(in super::super) fn interrupt_write(
         &mut self,
         node: usize,
-        fault: &'static str,
+        fault: FaultKind,
         point: Option<CrashPoint>,
     ) {
         let action = Action::InterruptWrite { node, fault, point: point.clone() };
@@ -122,14 +130,15 @@ impl RunController<'_> {
             None => !self.has_program(),
         };
         let name = &self.plan().nodes[node];
-        let mut words = json!({ "kind": "one", "nodes": [name], "power": power, "waits": true });
+        let mut parameters =
+            json!({ "kind": "one", "nodes": [name], "power": power, "waits": true });
         if let Some(CrashPoint { after, sent }) = point {
-            words["after"] = after.into();
+            parameters["after"] = after.into();
             if let Some(sent) = sent {
-                words["sent"] = (*sent).into();
+                parameters["sent"] = (*sent).into();
             }
         }
-        self.add_fault(fault, words, EventPlan::at(at_us, 1));
+        self.add_fault(EventPlan::at(fault, at_us, 1), parameters);
     }
 
     /// Drops a message that is in flight.
@@ -199,8 +208,8 @@ impl RunController<'_> {
         self.stop.take().into_iter().for_each(|index| self.world.end_fault(index, at_us));
     }
 
-    fn add_fault(&mut self, what: &str, words: Value, times: EventPlan) -> usize {
-        let mut event = fault_event(self.plan().events.len() as u64 + 1, what, words, times);
+    fn add_fault(&mut self, event: EventPlan, parameters: Value) -> usize {
+        let mut event = fault_event(self.plan().events.len() as u64 + 1, event, parameters);
         trigger_on_write(&mut event);
         self.world.add_fault(event).expect("the director's faults are valid")
     }

@@ -43,7 +43,7 @@ impl RunController<'_> {
             (Action::CutLink(link), _) => self.cut_link(*link),
             (Action::Stop(stop), _) => self.stop_node(*stop),
             (Action::InterruptWrite { node, fault, point }, _) => {
-                self.interrupt_write(*node, fault, point.clone());
+                self.interrupt_write(*node, *fault, point.clone());
             }
             (Action::Drop(_), Some((index, _))) => self.drop_message(index),
             (Action::DeliverLate(_), Some((index, _))) => self.deliver_late(index),

@@ -8,6 +8,7 @@
 
 use squall_collections::sort;
 use squall_node::Random;
+use squall_world::faults::FaultKind;
 
 use super::super::director::{RunController, Turn, WaitLimit};
 use super::super::plans::pick;
@@ -324,7 +325,7 @@ impl Scheduler<'_, '_> {
         }
         if self.draw_fault_chance(self.swarm.restart_pivot) {
             // Without a quorum to fall back on, a node's own last step matters as much.
-            let is_own = !self.scope.allows("partition")
+            let is_own = !self.scope.allows(FaultKind::Partition)
                 || (!self.load.is_keyed && self.draw_fault_chance(odds::EVEN));
             self.restart(if is_own { node } else { pivot });
         }
@@ -334,14 +335,14 @@ impl Scheduler<'_, '_> {
     }
 
     fn set_majority(&mut self, group: Vec<usize>) {
-        if self.scope.allows("partition") {
+        if self.scope.allows(FaultKind::Partition) {
             self.director.partition(&group);
             self.majority = group;
         }
     }
 
     fn restart(&mut self, node: usize) {
-        if self.scope.allows("kill") {
+        if self.scope.allows(FaultKind::Kill) {
             let loses_power = !self.scope.hunt.settings.has_program() && self.random.below(4) > 0;
             self.director.restart(node, loses_power);
         }

@@ -2,6 +2,7 @@
 
 use squall_collections::SortedMap;
 use squall_node::Random;
+use squall_world::faults::FaultKind;
 
 use super::super::director::{Message, MessageState, RunController};
 use super::super::plans::pick;
@@ -18,8 +19,8 @@ pub(super) struct LatePolicy {
 
 impl LatePolicy {
     pub(super) fn new(scope: &RunScope<'_>, copy_percent: u64) -> Self {
-        let copy_percent = if scope.allows("dup") { copy_percent } else { 0 };
-        Self { may_delay: scope.allows("delay"), copy_percent }
+        let copy_percent = if scope.allows(FaultKind::Dup) { copy_percent } else { 0 };
+        Self { may_delay: scope.allows(FaultKind::Delay), copy_percent }
     }
 
     pub(super) fn allows(self, message: &Message, random: &mut Random) -> bool {

@@ -90,7 +90,7 @@ fn interrupt_write(
     let words = (fault.draw)(random, &director.plan().nodes);
     let sent = words["sent"].as_str().map(Arc::from);
     let point = words["after"].as_u64().map(|after| CrashPoint { after, sent });
-    director.interrupt_write(node, fault.name, point);
+    director.interrupt_write(node, fault.kind, point);
     true
 }
 

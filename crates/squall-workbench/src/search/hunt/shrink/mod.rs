@@ -80,7 +80,7 @@ impl Hunt {
         // Each run of a program that hangs takes seconds. It is then killed, unlike a node that
         // only leaves requests unanswered.
         let has_hung = checked.findings.iter().any(|(finding, _)| finding.code == "SQ07")
-            && checked.word == RunVerdict::NodeError
+            && checked.verdict == RunVerdict::NodeError
             && !checked.exits.is_empty();
         let Some(violation) =
             ViolationKind::from_failed_run(original, &checked).filter(|_| !has_hung)

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use squall_collections::SortedSet;
 use squall_history::Kind;
+use squall_world::faults::FaultKind;
 use squall_world::{Plan, World};
 
 use super::super::director::{FinishedRun, RunController};
@@ -68,7 +69,7 @@ fn play_once(shrinker: &mut Shrinker<'_>, script: &Script) -> Option<(FailingRun
     let is_interrupted = shrinker.interruption();
     let ended = shrinker.runner.run(&script.base_plan, hunt.bounds(), |world| {
         let mut director = RunController::new(world, hunt.settings.workload, &is_interrupted);
-        let late = ["delay", "dup"].map(|kind| hunt.allows_fault(kind));
+        let late = [FaultKind::Delay, FaultKind::Dup].map(|kind| hunt.allows_fault(kind));
         let met = ScriptPlayer::new(&mut director, late).play(&script.steps);
         (director.finish(), met)
     });
@@ -161,9 +162,9 @@ impl ScriptSearch<'_, '_> {
     fn remove_by_kind(&mut self) {
         let kind = |action: &Action| match action {
             Action::InterruptWrite { fault, .. } | Action::Stop(Some((_, fault))) => Some(*fault),
-            Action::Restart { .. } => Some("kill"),
-            Action::Drop(_) => Some("drop"),
-            Action::DeliverLate(_) => Some("delay"),
+            Action::Restart { .. } => Some(FaultKind::Kill),
+            Action::Drop(_) => Some(FaultKind::Drop),
+            Action::DeliverLate(_) => Some(FaultKind::Delay),
             _ => None,
         };
         let kinds = SortedSet::from_iter(self.steps().iter().filter_map(|step| kind(&step.action)));

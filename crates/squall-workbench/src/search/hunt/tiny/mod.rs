@@ -24,6 +24,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use squall_node::{Random, draw_key};
+use squall_world::faults::FaultKind;
 use squall_world::{Edit, LateDelivery, Plan};
 
 pub(super) use self::shrink::shrink_steps;
@@ -82,7 +83,7 @@ impl Hunt {
             let Some((run, _)) = self.conclude(runner, number, performed, should_stop)? else {
                 break;
             };
-            if verdict::is_failure(run.word) || run.doubt.is_some() {
+            if verdict::is_failure(run.verdict) || run.dismissal.is_some() {
                 return Ok((passed, Some(run)));
             }
             passed.add(run);
@@ -122,7 +123,7 @@ impl Hunt {
             choose(&mut stepper);
             let steps = stepper.into_list(Arc::clone(base_plan));
             let mut run = director.finish();
-            if !self.allows_fault("drop") {
+            if !self.allows_fault(FaultKind::Drop) {
                 delay_instead_of_dropping(Arc::make_mut(&mut run.plan));
             }
             (run, steps)

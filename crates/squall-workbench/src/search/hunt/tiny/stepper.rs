@@ -7,6 +7,7 @@
 use std::sync::Arc;
 
 use squall_world::Plan;
+use squall_world::faults::FaultKind;
 
 use super::super::Hunt;
 use super::super::director::{MessageState, RunController, Turn, WaitLimit};
@@ -49,8 +50,8 @@ impl<'d, 's> Stepper<'d, 's> {
             paused: None,
             last_action: None,
             last_step_ns: now_ns,
-            may_delay: hunt.allows_fault("delay"),
-            may_copy: hunt.allows_fault("dup"),
+            may_delay: hunt.allows_fault(FaultKind::Delay),
+            may_copy: hunt.allows_fault(FaultKind::Dup),
         }
     }
 
@@ -123,7 +124,7 @@ impl<'d, 's> Stepper<'d, 's> {
     pub(super) fn pause(&mut self, node: Option<usize>) {
         if self.paused != node {
             self.paused = node;
-            self.director.stop_node(node.map(|node| (node, "pause")));
+            self.director.stop_node(node.map(|node| (node, FaultKind::Pause)));
             self.record(StepAction::Pause(node));
         }
     }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use squall_collections::SortedMap;
 use squall_node::Random;
+use squall_world::faults::FaultKind;
 
 use self::Choice::{Duplicate, Held, Pause, PauseAll, Request, Restart, Timer};
 use super::super::director::{Turn, WaitLimit};
@@ -151,13 +152,13 @@ impl Walk<'_, '_, '_> {
             Held => messages.any(|index| self.stepper.is_held(index)),
             Duplicate => messages.any(|index| self.stepper.is_repeatable(index)),
             Timer => !self.is_quiet,
-            Restart => self.restarts_left > 0 && self.scope.allows("kill"),
-            Pause => self.scope.allows("pause"),
+            Restart => self.restarts_left > 0 && self.scope.allows(FaultKind::Kill),
+            Pause => self.scope.allows(FaultKind::Pause),
             // A lesson's solution need only survive the pauses that its text describes. The held
             // messages become too old to arrive, so they must count as lost.
             PauseAll => {
-                self.scope.allows("pause")
-                    && self.scope.allows("drop")
+                self.scope.allows(FaultKind::Pause)
+                    && self.scope.allows(FaultKind::Drop)
                     && !self.has_paused_all
                     && self.scope.hunt.depth == Depth::Full
             }
@@ -225,7 +226,7 @@ impl Walk<'_, '_, '_> {
     /// Lets time pass until a timer makes a node other than `ignored` send something.
     fn await_timer(&mut self, ignored: Option<usize>) {
         // Its heartbeats would otherwise fill the run.
-        if ignored.is_some() && self.scope.allows("pause") && self.chance(odds::EVEN) {
+        if ignored.is_some() && self.scope.allows(FaultKind::Pause) && self.chance(odds::EVEN) {
             self.stepper.pause(ignored);
         }
 

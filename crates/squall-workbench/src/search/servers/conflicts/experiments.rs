@@ -2,11 +2,11 @@
 
 use squall_view::accesses::Window;
 use squall_world::operations::ArgumentSpec;
-use squall_world::real::{RESET_FAULT, STALL_FAULT};
 
 use super::super::ServerHunt;
 use super::catalog::{Catalog, Target};
 use super::requests::is_selectable;
+use crate::plan::server_faults::{RESET, STALL};
 
 /// Data that lives longer is not a lock or a lease, and outlasting it would cost too much.
 const EXPIRY_MS_MAX: u64 = 130_000;
@@ -132,12 +132,12 @@ pub(super) fn design(hunt: &ServerHunt, catalog: &Catalog, index: usize) -> Vec<
     tactics.extend(faults(catalog, target));
     tactics.retain(|(tactic, _)| match tactic.group() {
         Group::Races => true,
-        Group::Stalls => hunt.can_inject(STALL_FAULT, &target.callers),
+        Group::Stalls => hunt.can_inject(STALL, &target.callers),
         Group::Crashes => hunt.can_inject("kill", &target.callers),
         Group::Resets => {
-            hunt.can_inject(RESET_FAULT, &target.callers)
+            hunt.can_inject(RESET, &target.callers)
                 || !target.callers.is_empty()
-                    && hunt.can_inject(RESET_FAULT, std::slice::from_ref(&window.to))
+                    && hunt.can_inject(RESET, std::slice::from_ref(&window.to))
         }
     });
 

@@ -1,7 +1,6 @@
 //! Adds holds, and the faults that strike during them, to a plan.
 
 use squall_world::holds::Hold;
-use squall_world::real::{RESET_FAULT, STALL_FAULT};
 use squall_world::variations::Variation;
 use squall_world::{EventPlan, Plan};
 
@@ -9,6 +8,7 @@ use super::super::ServerHunt;
 use super::super::episode::MS;
 use super::catalog::Target;
 use super::experiments::{Experiment, Group};
+use crate::plan::server_faults::{RESET, STALL};
 
 /// A healthy system has delays of this length. A longer hold is a `stall`.
 const BRIEF_US_MAX: u64 = 200 * MS;
@@ -62,12 +62,13 @@ impl ServerHunt {
     /// Adds a hold, as a `stall` if it is long. Without that fault, it is cut short.
     pub(super) fn add_hold(&self, plan: &mut Plan, target: &Target, mut hold: Hold) {
         let is_long = hold.for_us > target.brief_us_max() && !hold.repeats;
-        if is_long && self.can_inject(STALL_FAULT, &hold.nodes) {
-            self.add_fault(plan, STALL_FAULT, &hold.nodes, hold.at_us, hold.for_us);
-            let words = &mut plan.events.last_mut().expect("a stall was just added").words;
-            words.insert("call".to_owned(), hold.call.into());
-            words.insert("after".to_owned(), hold.after.into());
-            words.insert("request".to_owned(), hold.request.into());
+        if is_long && self.can_inject(STALL, &hold.nodes) {
+            self.add_fault(plan, STALL, &hold.nodes, hold.at_us, hold.for_us);
+            let parameters =
+                &mut plan.events.last_mut().expect("a stall was just added").parameters;
+            parameters.insert("call".to_owned(), hold.call.into());
+            parameters.insert("after".to_owned(), hold.after.into());
+            parameters.insert("request".to_owned(), hold.request.into());
             return;
         }
 
@@ -93,8 +94,8 @@ impl ServerHunt {
             Group::Resets => {
                 // The caller then keeps its connections to other stores.
                 let store = std::slice::from_ref(&target.window.to);
-                let nodes = if self.can_inject(RESET_FAULT, store) { store } else { &hold.nodes };
-                self.add_fault(plan, RESET_FAULT, nodes, at_us, FAULT_LEAD_US);
+                let nodes = if self.can_inject(RESET, store) { store } else { &hold.nodes };
+                self.add_fault(plan, RESET, nodes, at_us, FAULT_LEAD_US);
                 RESET_RECOVERY_US
             }
         }

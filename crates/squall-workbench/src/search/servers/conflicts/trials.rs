@@ -7,7 +7,6 @@
 
 use squall_world::Plan;
 use squall_world::operations::ArgumentSpec;
-use squall_world::real::STALL_FAULT;
 
 use super::super::episode::MS;
 use super::catalog::Target;
@@ -15,6 +14,7 @@ use super::experiments::{Experiment, Group, Likeness, Tactic};
 use super::holds::FAULT_LEAD_US;
 use super::requests::Request;
 use super::script::{MARGIN_MS, SURVEY_GAP_MS, Script};
+use crate::plan::server_faults::STALL;
 
 /// The sizes of a first crowd and of later ones.
 const FIRST_CROWD: usize = 10;
@@ -180,7 +180,7 @@ impl Script<'_> {
         let first_us = self.now_us;
 
         // Without a stall, they must fit into a brief hold.
-        let room_us = match self.hunt.can_inject(STALL_FAULT, &target.callers) {
+        let room_us = match self.hunt.can_inject(STALL, &target.callers) {
             true => u64::MAX,
             false => (start_us + target.brief_us_max()).saturating_sub(first_us),
         };

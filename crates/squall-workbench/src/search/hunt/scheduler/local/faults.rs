@@ -8,14 +8,27 @@ use super::super::late::LatePolicy;
 use super::swarm::Reaction;
 use super::{MS, Scheduler};
 use crate::search::hunt::odds;
+use squall_world::faults::FaultKind;
 
 // The probability that is not on the scale of `odds`.
 const UNSENT_WRITES_PERCENT: u64 = 40;
 
-const OUTAGES: &[&str] =
-    &["partition", "partition", "partition-link", "partition-one-way", "pause", "kill"];
+const OUTAGES: &[FaultKind] = &[
+    FaultKind::Partition,
+    FaultKind::Partition,
+    FaultKind::PartitionLink,
+    FaultKind::PartitionOneWay,
+    FaultKind::Pause,
+    FaultKind::Kill,
+];
 /// The outages of a node to which responses are on their way. Isolation loses all of them.
-const REQUESTER_OUTAGES: &[&str] = &["partition", "partition", "partition", "pause", "kill"];
+const REQUESTER_OUTAGES: &[FaultKind] = &[
+    FaultKind::Partition,
+    FaultKind::Partition,
+    FaultKind::Partition,
+    FaultKind::Pause,
+    FaultKind::Kill,
+];
 /// The lengths of an outage, in acknowledged writes and in ms. It ends when either has passed.
 const OUTAGE_WRITES: &[u64] = &[1, 1, 2, 3, 6, 15];
 const OUTAGE_MS: &[u64] = &[100, 700, 1_500, 2_500, 4_000];
@@ -63,7 +76,7 @@ impl Scheduler<'_, '_> {
         }
         if self.outage.is_none() && self.draw_fault(self.swarm.outage) {
             let node = self.choose_victim();
-            if self.start_outage(node, None, OUTAGES) == Some("partition")
+            if self.start_outage(node, None, OUTAGES) == Some(FaultKind::Partition)
                 && self.chance(UNSENT_WRITES_PERCENT)
             {
                 self.stop_with_unsent_writes(node);
@@ -213,22 +226,27 @@ impl Scheduler<'_, '_> {
         &mut self,
         node: usize,
         peer: Option<usize>,
-        kinds: &[&'static str],
-    ) -> Option<&'static str> {
+        kinds: &[FaultKind],
+    ) -> Option<FaultKind> {
         let size = self.director.cluster_size();
         let others: Vec<usize> = (0..size).filter(|other| *other != node).collect();
-        let kinds: Vec<&str> = kinds.iter().copied().filter(|it| self.scope.allows(it)).collect();
+        let kinds: Vec<_> = kinds.iter().copied().filter(|it| self.scope.allows(*it)).collect();
         let peer = peer.filter(|peer| *peer != node).or_else(|| self.random.pick(&others).copied());
         let (kind, peer) = (*self.random.pick(&kinds)?, peer?);
         let (from, to) = if self.chance(odds::EVEN) { (node, peer) } else { (peer, node) };
         match kind {
-            "partition" => self.director.partition(&others),
-            "pause" | "kill" => self.director.stop_node(Some((node, kind))),
-            _ => self.director.cut_link(Link { from, to, is_one_way: kind == "partition-one-way" }),
+            FaultKind::Partition => self.director.partition(&others),
+            FaultKind::Pause | FaultKind::Kill => self.director.stop_node(Some((node, kind))),
+            _ => self.director.cut_link(Link {
+                from,
+                to,
+                is_one_way: kind == FaultKind::PartitionOneWay,
+            }),
         }
         self.outage = Some(Outage {
             node,
-            peer: kind.starts_with("partition-").then_some(peer),
+            peer: matches!(kind, FaultKind::PartitionLink | FaultKind::PartitionOneWay)
+                .then_some(peer),
             ends_after: self.acknowledged + pick(&mut self.random, OUTAGE_WRITES),
             ends_ns: self.director.now_ns() + pick(&mut self.random, OUTAGE_MS) * MS,
         });
@@ -238,8 +256,11 @@ impl Scheduler<'_, '_> {
 
     /// Gives an isolated node some writes, and stops it before it can react to its isolation.
     fn stop_with_unsent_writes(&mut self, node: usize) {
-        let fault =
-            if self.scope.allows("kill") && self.chance(odds::EVEN) { "kill" } else { "pause" };
+        let fault = if self.scope.allows(FaultKind::Kill) && self.chance(odds::EVEN) {
+            FaultKind::Kill
+        } else {
+            FaultKind::Pause
+        };
         if self.scope.allows(fault) {
             (0..pick(&mut self.random, &[1, 1, 2])).for_each(|_| self.send_write(node));
             self.run_until_idle();
@@ -256,7 +277,7 @@ impl Scheduler<'_, '_> {
     }
 
     fn restart(&mut self, node: usize) {
-        if self.scope.allows("kill") {
+        if self.scope.allows(FaultKind::Kill) {
             let loses_power =
                 !self.scope.hunt.settings.has_program() && self.chance(odds::POWER_LOSS);
             self.director.restart(node, loses_power);
@@ -267,9 +288,9 @@ impl Scheduler<'_, '_> {
     fn disturb_message(&mut self, reaction: Reaction, index: usize) {
         let message = &self.director.messages[index];
         let is_allowed = match reaction {
-            Reaction::Copy => self.scope.allows("dup"),
-            Reaction::Hold => self.scope.allows("drop") && self.late.may_delay,
-            _ => self.scope.allows("drop"),
+            Reaction::Copy => self.scope.allows(FaultKind::Dup),
+            Reaction::Hold => self.scope.allows(FaultKind::Drop) && self.late.may_delay,
+            _ => self.scope.allows(FaultKind::Drop),
         };
         if !is_allowed || message.from == message.to || message.state != MessageState::InFlight {
             return;

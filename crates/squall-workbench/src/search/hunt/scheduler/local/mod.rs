@@ -8,6 +8,7 @@ mod faults;
 mod swarm;
 
 use squall_node::Random;
+use squall_world::faults::FaultKind;
 
 use self::faults::{LateMessage, Outage};
 use self::swarm::Swarm;
@@ -202,7 +203,7 @@ impl Scheduler<'_, '_> {
         }
         let mut nodes: Vec<usize> = (0..self.director.cluster_size()).collect();
         self.read_everything(&nodes);
-        let may_fail_over = nodes.len() > 2 && self.scope.allows("partition");
+        let may_fail_over = nodes.len() > 2 && self.scope.allows(FaultKind::Partition);
         if may_fail_over && self.chance(self.swarm.final_failover) {
             nodes.remove(if self.chance(odds::OFTEN) { self.leader } else { self.random_node() });
             self.director.partition(&nodes);

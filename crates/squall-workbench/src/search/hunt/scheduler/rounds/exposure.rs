@@ -5,6 +5,7 @@
 
 use super::{FIRST_KEY, Request, Rounds};
 use crate::search::hunt::odds;
+use squall_world::faults::FaultKind;
 
 /// A key that no other request of a branch has.
 const SPARE_KEY: u64 = FIRST_KEY - 1;
@@ -42,7 +43,7 @@ impl Rounds<'_, '_> {
     /// protocols must elect it or copy its state. That write has `spare_key`, so it hides nothing.
     pub(super) fn promote(&mut self, node: usize, spare_key: u64) {
         let leader = self.leader();
-        if leader == node || !self.scope.allows("partition") {
+        if leader == node || !self.scope.allows(FaultKind::Partition) {
             return;
         }
 

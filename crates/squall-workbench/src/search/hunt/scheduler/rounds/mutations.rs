@@ -1,6 +1,7 @@
 //! The faults and the competing requests that disturb one step.
 
 use squall_collections::sort;
+use squall_world::faults::FaultKind;
 
 use super::super::super::director::{MessageState, Turn};
 use super::super::super::plans::pick;
@@ -130,7 +131,7 @@ impl Rounds<'_, '_> {
                 self.await_arrival(index);
                 self.isolate(from);
             }
-            CutLink if self.scope.allows("partition-link") && from != to => {
+            CutLink if self.scope.allows(FaultKind::PartitionLink) && from != to => {
                 self.held.push(index);
                 self.director.cut_link(Link { from, to, is_one_way: false });
                 self.group = (0..self.director.cluster_size()).collect();
@@ -237,7 +238,7 @@ impl Rounds<'_, '_> {
     pub(super) fn hold(&mut self, index: usize) {
         let message = &self.director.messages[index];
         let is_possible = message.state == MessageState::InFlight && message.from != message.to;
-        if is_possible && self.scope.allows("drop") && !self.held.contains(&index) {
+        if is_possible && self.scope.allows(FaultKind::Drop) && !self.held.contains(&index) {
             self.director.drop_message(index);
             self.held.push(index);
         }
@@ -260,7 +261,7 @@ impl Rounds<'_, '_> {
             self.send(node, Request::Write);
             self.director.next_turn(self.director.idle_wait_limit());
         }
-        let fault = pick(&mut self.random, &["pause", "pause", "kill"]);
+        let fault = pick(&mut self.random, &[FaultKind::Pause, FaultKind::Pause, FaultKind::Kill]);
         let stop_percent =
             if has_unsent_write { odds::OFTEN } else { STOP_WITHOUT_UNSENT_WRITE_PERCENT };
         if self.scope.allows(fault) && self.chance(stop_percent) {
@@ -287,14 +288,14 @@ impl Rounds<'_, '_> {
 
     pub(super) fn set_group(&mut self, group: Vec<usize>) {
         self.director.stop_node(None);
-        if self.scope.allows("partition") || group.len() == self.director.cluster_size() {
+        if self.scope.allows(FaultKind::Partition) || group.len() == self.director.cluster_size() {
             self.director.partition(&group);
         }
         self.group = group;
     }
 
     pub(super) fn restart(&mut self, node: usize) {
-        if self.scope.allows("kill") {
+        if self.scope.allows(FaultKind::Kill) {
             let loses_power =
                 !self.scope.hunt.settings.has_program() && self.chance(odds::POWER_LOSS);
             self.director.restart(node, loses_power);

@@ -4,6 +4,7 @@ use super::super::Request;
 use super::Episodes;
 use crate::search::hunt::odds;
 use crate::search::hunt::script::Link;
+use squall_world::faults::FaultKind;
 
 // The probabilities that are not on the scale of `odds`.
 const READ_BEFORE_FAILOVER_PERCENT: u64 = 40;
@@ -110,7 +111,8 @@ impl Episodes<'_, '_> {
     }
 
     fn cut_link(&mut self, link: Link) {
-        let fault = if link.is_one_way { "partition-one-way" } else { "partition-link" };
+        let fault =
+            if link.is_one_way { FaultKind::PartitionOneWay } else { FaultKind::PartitionLink };
         if self.rounds.scope.allows(fault) && link.from != link.to {
             self.rounds.director.cut_link(link);
             self.rounds.group = self.nodes();
@@ -168,7 +170,7 @@ impl Episodes<'_, '_> {
     }
 
     /// Delays the messages of one node, whose lease, lock or cached value may expire meanwhile.
-    pub(super) fn slow_down(&mut self, fault: &'static str) {
+    pub(super) fn slow_down(&mut self, fault: FaultKind) {
         let slow = self.pick(&[self.rounds.leader(), self.victim, self.victim]);
         self.begin_request(slow, Request::Write);
         self.rounds.director.stop_node(Some((slow, fault)));

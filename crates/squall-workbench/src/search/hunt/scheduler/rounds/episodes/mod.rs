@@ -10,6 +10,7 @@ mod recoveries;
 mod requests;
 
 use squall_node::Random;
+use squall_world::faults::FaultKind;
 
 use self::Episode::{
     Contention, Failover, InterruptedRequest, InterruptedWrites, Lag, LateMessage, OldMessages,
@@ -42,7 +43,7 @@ enum Episode {
     OldMessages,
     Restarts,
     /// A node's messages are delayed by this fault.
-    Slowdown(&'static str),
+    Slowdown(FaultKind),
     Splits,
 }
 
@@ -69,8 +70,8 @@ const HANDOVER: Theme = Theme {
         (Lag, 1),
         (Contention, 1),
         (OldMessages, 1),
-        (Slowdown("reorder"), 2),
-        (Slowdown("service-delay"), 2),
+        (Slowdown(FaultKind::Reorder), 2),
+        (Slowdown(FaultKind::ServiceDelay), 2),
     ],
     episodes_max: 12,
     inputs_max: 1_200,
@@ -159,12 +160,12 @@ fn draw_menu(
     random: &mut Random,
 ) -> Vec<Episode> {
     let is_possible = |episode: Episode| match episode {
-        Restarts => scope.allows("kill"),
+        Restarts => scope.allows(FaultKind::Kill),
         InterruptedWrites => scope.faults.iter().any(|fault| fault.waits_for_write()),
         Slowdown(fault) => scope.allows(fault),
-        LateMessage => scope.allows("drop") && scope.allows("delay"),
-        OldMessages => nodes > 1 && scope.allows("dup"),
-        Splits => scope.allows("partition"),
+        LateMessage => scope.allows(FaultKind::Drop) && scope.allows(FaultKind::Delay),
+        OldMessages => nodes > 1 && scope.allows(FaultKind::Dup),
+        Splits => scope.allows(FaultKind::Partition),
         Contention | Failover | InterruptedRequest | Lag => nodes > 1,
     };
     let possible = theme.episodes.iter().filter(|(episode, _)| is_possible(*episode));

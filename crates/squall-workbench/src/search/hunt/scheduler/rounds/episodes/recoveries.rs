@@ -5,6 +5,7 @@ use super::super::{MS, Request};
 use super::Episodes;
 use crate::search::hunt::director::WaitLimit;
 use crate::search::hunt::odds;
+use squall_world::faults::FaultKind;
 
 // The probabilities that are not on the scale of `odds`.
 const SLEEP_AFTER_WRITES_PERCENT: u64 = 25;
@@ -74,8 +75,8 @@ impl Episodes<'_, '_> {
         }
         self.rounds.run_until_idle();
 
-        let fault = self.pick(&["pause", "kill"]);
-        let is_cut_off = self.rounds.scope.allows("partition");
+        let fault = self.pick(&[FaultKind::Pause, FaultKind::Kill]);
+        let is_cut_off = self.rounds.scope.allows(FaultKind::Partition);
         if self.rounds.scope.allows(fault)
             && (!is_cut_off || self.chance(STOP_CUT_OFF_NODE_PERCENT))
         {
