@@ -109,8 +109,3 @@ pub const SWITCHES: &[File] = &embed!["python/commands":
     "squall_switches/simulator.py",
     "squall_switches/tracing.py",
 ];
-
-/// The older hooks for commands. Saved runs depend on each of their system calls, so they must not
-/// change.
-pub const BETWEEN_LINES: File =
-    ("sitecustomize.py", include_str!("../python/commands/between_lines.py"));

@@ -26,6 +26,7 @@ use crate::cli::{Cli, CliCommand};
 
 fn main() -> ExitCode {
     std::panic::set_hook(Box::new(panic::report_panic));
+    squall_world::build_id::set(env!("FULL_VERSION"));
     register_hooks();
     let typed = cli::normalize_lists(cli::normalize_dashes(std::env::args_os().collect()));
     let mistake = cli::check_fault_separators(&typed).or_else(|| cli::check_command_quotes(&typed));

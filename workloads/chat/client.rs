@@ -56,7 +56,7 @@ const RETRY_DELAY: Duration = Duration::from_millis(200);
 #[derive(Clone, Debug, Default)]
 struct ChatClients {
     /// With real servers, an acknowledged message is resent only once. In the simulator, it is
-    /// resent until the run ends, because saved runs must replay with the same bytes.
+    /// resent until the run ends, which also tests how long a node remembers it.
     has_servers: bool,
     /// The acknowledged posts that have been resent.
     resent: SortedSet<String>,

@@ -98,6 +98,7 @@ fn plan(nodes: u32) -> Arc<Plan> {
         format: "squall-plan".to_owned(),
         v: 1,
         generator: GENERATOR,
+        build: None,
         workload: "ping".to_owned(),
         seed: 1,
         clock: ClockKind::Virtual,

@@ -1,5 +1,6 @@
 //! The `squall replay` command, which reproduces a run from its plan.
 
+mod comparison;
 mod difference;
 mod inputs;
 mod previous;
@@ -15,6 +16,10 @@ use squall_terminal::files::read_text;
 use squall_world::knobs::Knobs;
 use squall_world::{ClockKind, Plan};
 
+pub(crate) use self::comparison::describe_other_build;
+use self::comparison::{
+    ReplayComparison, compare_runs, comparison_text, is_from_other_build, matches_expected_verdict,
+};
 pub(crate) use self::inputs::ChangedInputs;
 pub(crate) use self::inputs::list as list_names;
 use self::previous::PreviousRun;
@@ -75,7 +80,7 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     let (run, compared, why_real) = replay_on_any_clock(args, &mut plan, before, dir.as_deref())?;
     let (checked, wall_time, saved) = continue_if_fixed(run, &compared, &mut plan, &args.store)?;
     let diverged = matches!(compared, ReplayComparison::Diverged { .. });
-    let is_inconclusive = checked.verdict == RunVerdict::Held && compared.lacks_inputs();
+    let is_inconclusive = checked.verdict == RunVerdict::Held && compared.doubts_pass();
     let exit = exit_code(checked.verdict, diverged, is_inconclusive);
     let is_changed = compared.has_other_program();
     let dirs = original_dir.zip(saved.as_ref()).filter(|_| is_changed);
@@ -136,8 +141,12 @@ fn continue_if_fixed(
     store: &str,
 ) -> Result<ReplayedRun, Failure> {
     let has_failed = matches!(run.0.verdict, RunVerdict::Broken | RunVerdict::NodeError);
-    let is_same_program =
-        matches!(compared, ReplayComparison::Identical | ReplayComparison::Diverged { .. });
+    let is_same_program = matches!(
+        compared,
+        ReplayComparison::Identical
+            | ReplayComparison::Diverged { .. }
+            | ReplayComparison::OtherBuild { .. }
+    );
     if has_failed || is_same_program || stop::is_requested() {
         return Ok(run);
     }
@@ -306,13 +315,14 @@ fn format_json(
     verdict["same"] = match compared {
         ReplayComparison::Identical => true.into(),
         ReplayComparison::Diverged { .. }
-        | ReplayComparison::BuiltInChanged { .. }
+        | ReplayComparison::OtherBuild { .. }
         | ReplayComparison::CheckoutDiffers { .. } => false.into(),
         _ => serde_json::Value::Null,
     };
     if let ReplayComparison::ServersChanged { inputs, .. } = compared {
         verdict["changed"] = inputs.names.clone().into();
     }
+    verdict["other_build"] = is_from_other_build(plan).into();
     verdict["compared"] = compared.describe(checked).into();
     if plan.clock == ClockKind::Wall {
         verdict["hash"] = serde_json::Value::Null;
@@ -369,41 +379,20 @@ fn replay_and_compare(
         let again =
             if is_saved { run_and_save(plan, store)? } else { replay_without_saving(plan)? };
         if again.0.hash == run.0.hash {
-            compared = ReplayComparison::ServersChanged { before: before.verdict.clone(), inputs };
+            let before = before.verdict.clone();
+            let is_unchanged = !inputs.may_be_fix && inputs.missing.is_empty();
+            compared = match is_from_other_build(plan) && is_unchanged {
+                true => ReplayComparison::OtherBuild { before },
+                false => ReplayComparison::ServersChanged { before, inputs },
+            };
         }
         let is_new = is_saved && format!("{:016x}", again.0.hash) != before.hash;
         return Ok((if is_new { again } else { run }, compared));
     }
-    if let (ReplayComparison::Diverged { .. }, Some(dir), Some(before)) = (&compared, dir, before)
-        && have_built_in_nodes_changed(plan, &run.0, dir)?
-    {
-        let (now, (checked, wall, run_dir)) = (run.0.verdict.as_str(), run);
-        let saved = (now != before.verdict).then(|| check_saved_run(plan, dir).ok()).flatten();
-        return Ok((
-            (saved.unwrap_or(checked), wall, run_dir),
-            ReplayComparison::BuiltInChanged { now },
-        ));
-    }
-    // A modified program produces a different run, which is saved separately.
-    let is_new = compared.has_other_program();
+    // A modified program or build produces a different run, which is saved separately.
+    let is_new = compared.has_other_program()
+        || is_saved && matches!(compared, ReplayComparison::OtherBuild { .. });
     Ok((if is_new { run_and_save(plan, store)? } else { run }, compared))
-}
-
-/// Returns whether a replay differs from the saved run because the built-in nodes have changed.
-/// That is the case if this version reproduces its own hash and the saved run is intact.
-fn have_built_in_nodes_changed(
-    plan: &Arc<Plan>,
-    checked: &CheckedRun,
-    dir: &Path,
-) -> Result<bool, Failure> {
-    if plan.has_program() || replay_without_saving(plan)?.0.hash != checked.hash {
-        return Ok(false);
-    }
-    let trace = fs::read_to_string(dir.join("trace.jsonl")).unwrap_or_default();
-    let verdict = trace.lines().next_back().unwrap_or_default();
-    // The saved files must agree with each other; otherwise one of them is corrupt.
-    let saved_hash = PreviousRun::load(dir).map(|before| before.hash);
-    Ok(saved_hash.is_some_and(|hash| verdict.contains(&hash)))
 }
 
 /// Replays an already saved virtual-time run without saving it again.
@@ -428,206 +417,11 @@ pub(crate) fn run_and_save(plan: &Arc<Plan>, store: &str) -> Result<ReplayedRun,
     Ok((checked, wall, Some(saved)))
 }
 
-/// The result of comparing a replay with the earlier run.
-#[derive(Clone, Debug, PartialEq, Eq)]
-enum ReplayComparison {
-    /// There is no earlier run.
-    NoEarlierRun,
-    /// The plan has changed since the earlier run.
-    PlanChanged,
-    /// The node program has changed since the earlier run.
-    ProgramChanged { before: String },
-    /// The hashes differ, and the earlier run used the program of another checkout.
-    CheckoutDiffers { before: String },
-    /// Simulated servers now make a different run, but the same one each time.
-    ServersChanged { before: String, inputs: ChangedInputs },
-    /// A built-in node has changed since an older version saved the run; `now` is the new verdict.
-    BuiltInChanged { now: &'static str },
-    /// The earlier run was interrupted.
-    Interrupted,
-    /// The hashes match.
-    Identical,
-    /// The hashes differ.
-    Diverged { before: String },
-    /// The runs used real time, so only their verdicts can be compared.
-    RealTime { before: String },
-}
-
-impl ReplayComparison {
-    const fn has_other_program(&self) -> bool {
-        matches!(self, Self::ProgramChanged { .. } | Self::CheckoutDiffers { .. })
-    }
-
-    const fn lacks_inputs(&self) -> bool {
-        matches!(self, Self::ServersChanged { inputs, .. } if !inputs.missing.is_empty())
-    }
-
-    fn describe(&self, checked: &CheckedRun) -> String {
-        let (hash, verdict) = (checked.hash, checked.verdict.as_str());
-        match self {
-            Self::NoEarlierRun => "there is no earlier run of this plan to compare with".to_owned(),
-            Self::PlanChanged => {
-                "the plan has changed since it was run, so the runs are not compared".to_owned()
-            }
-            Self::ProgramChanged { before } => {
-                format!(
-                    "the program has changed: was {before}, now {verdict}, with the same faults"
-                )
-            }
-            Self::CheckoutDiffers { before } => {
-                format!("this checkout gives a different run: was {before}, now {verdict}")
-            }
-            Self::ServersChanged { before, inputs } => {
-                format!("{}: was {before}, now {verdict}, with the same faults", inputs.cause())
-            }
-            Self::BuiltInChanged { now } if *now == verdict => format!(
-                "the built-in node has changed since this run was saved: different events, still \
-                 {verdict}"
-            ),
-            Self::BuiltInChanged { now } => format!(
-                "the built-in node has changed since this run was saved: was {verdict}, now {now}"
-            ),
-            Self::Interrupted => {
-                "the earlier run was interrupted, so the runs are not compared".to_owned()
-            }
-            Self::Identical => format!("identical run: hash {hash:016x}"),
-            Self::Diverged { before } => {
-                format!("different run: hash {hash:016x}, previously {before}")
-            }
-            Self::RealTime { before } if before == verdict => {
-                format!("new run with the same fault schedule: {verdict}, previously also {before}")
-            }
-            Self::RealTime { before } => {
-                format!("new run with the same fault schedule: was {before}, now {verdict}")
-            }
-        }
-    }
-}
-
-/// Returns whether the node program, or a sibling source file that it mentions, was modified after
-/// the run.
-fn is_program_modified(plan: &Plan, dir: Option<&Path>) -> bool {
-    let written = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
-    let ended = dir.and_then(|dir| written(&dir.join("results.json")));
-    let (Some(ended), Some(program)) = (ended, plan.knobs.nodes.bin.as_deref()) else {
-        return false;
-    };
-    if shim::is_go_source(program) {
-        return shims::has_newer_go_file(program, ended);
-    }
-    let own = program.parent().filter(|parent| !parent.as_os_str().is_empty());
-    let files = fs::read_dir(own.unwrap_or(Path::new("."))).into_iter().flatten().flatten();
-    let text = fs::read_to_string(program).unwrap_or_default();
-    let is_part = |path: &PathBuf| {
-        let name = path.file_stem().unwrap_or_default().to_string_lossy();
-        path.extension().is_some_and(|it| program.extension() == Some(it)) && text.contains(&*name)
-    };
-    let beside = files.map(|entry| entry.path()).filter(is_part);
-    let mut sources = beside.chain([program.to_owned()]);
-    sources.any(|path| written(&path).is_some_and(|written| written > ended))
-}
-
-fn compare_runs(
-    plan: &Plan,
-    checked: &CheckedRun,
-    before: Option<&PreviousRun>,
-    dir: Option<&Path>,
-) -> ReplayComparison {
-    let Some(before) = before else { return ReplayComparison::NoEarlierRun };
-    if before.has_plan_changed(plan) {
-        return ReplayComparison::PlanChanged;
-    }
-    if plan.clock == ClockKind::Wall {
-        return ReplayComparison::RealTime { before: before.verdict.clone() };
-    }
-    if before.hash == format!("{:016x}", checked.hash) {
-        return ReplayComparison::Identical;
-    }
-    if before.end == "interrupted" || stop::is_requested() {
-        return ReplayComparison::Interrupted;
-    }
-    // The times of files say nothing about another checkout.
-    if before.is_relocated {
-        return ReplayComparison::CheckoutDiffers { before: before.verdict.clone() };
-    }
-    if is_program_modified(plan, dir) {
-        return ReplayComparison::ProgramChanged { before: before.verdict.clone() };
-    }
-    ReplayComparison::Diverged { before: before.hash.clone() }
-}
-
-/// Returns whether the run matches the plan's expected verdict, or `None` if the plan has none.
-fn matches_expected_verdict(plan: &Plan, checked: &CheckedRun) -> Option<bool> {
-    let expect = plan.expect.as_ref()?;
-    let is_promise = expect.promise.as_ref().is_none_or(|name| {
-        checked.outcome(name).is_some_and(|outcome| outcome.verdict.as_str() == expect.verdict)
-    });
-    Some(expect.verdict == checked.verdict.as_str() && is_promise)
-}
-
-/// Formats the comparison for the report.
-fn comparison_text(plan: &Plan, checked: &CheckedRun, compared: &ReplayComparison) -> String {
-    let paint = Painter::stdout();
-    let verdict = checked.verdict.as_str();
-    let mark = match compared {
-        ReplayComparison::Identical => paint.success("✓"),
-        ReplayComparison::Diverged { .. } => paint.failure("✗"),
-        ReplayComparison::RealTime { before } if before == verdict || verdict == "held" => {
-            paint.success("✓")
-        }
-        _ if compared.has_other_program() && verdict == "held" => paint.success("✓"),
-        ReplayComparison::ServersChanged { inputs, .. }
-            if inputs.may_be_fix && verdict == "held" =>
-        {
-            paint.success("✓")
-        }
-        _ => paint.warning("?"),
-    };
-    let comparison = format!("  {mark} {}\n", compared.describe(checked));
-    if let ReplayComparison::ServersChanged { before, inputs } = compared
-        && let Some(caveat) = inputs.caveat(verdict == "held" && before != verdict)
-    {
-        let mut text = comparison;
-        write_paragraph(4, &caveat, &mut text);
-        return text;
-    }
-
-    // The result comes first. A plan that is replayed from a file of its own has no earlier run,
-    // which is only worth a note if the plan expects no verdict either.
-    let is_first_run = *compared == ReplayComparison::NoEarlierRun;
-    match format_expectation(plan, checked) {
-        Some(result) if is_first_run => result,
-        Some(result) => result + &comparison,
-        None if is_first_run && checked.verdict == RunVerdict::Held => {
-            let mark = paint.success("✓");
-            format!("  {mark} this plan passes; it has no earlier run to compare with\n")
-        }
-        None => comparison,
-    }
-}
-
-/// Returns the line that compares the verdict with the one that the plan expects, if it has one.
-fn format_expectation(plan: &Plan, checked: &CheckedRun) -> Option<String> {
-    let paint = Painter::stdout();
-    let expect = plan.expect.as_ref()?;
-
-    // A pass on a previously failing plan means that the program was fixed.
-    let was_broken = expect.verdict == RunVerdict::Broken.as_str();
-    if was_broken && checked.verdict == RunVerdict::Held && plan.has_program() {
-        return Some(format!("  {} this plan failed before and now passes\n", paint.success("✓")));
-    }
-
-    let is_met = matches_expected_verdict(plan, checked)?;
-    let mark = if is_met { paint.success("✓") } else { paint.failure("✗") };
-    let promise = expect.promise.as_deref().map_or_else(String::new, |name| format!(": {name}"));
-    Some(format!("  {mark} the plan expects {}{promise}\n", expect.verdict))
-}
-
 /// Reports the first event at which two runs of the same plan diverge.
 fn report_divergence(plan: &Arc<Plan>, dir: Option<&Path>) -> Result<(), Failure> {
     print_stderr(
-        "squall: the same plan produced a different run: the squall version or the environment \
-         differs, or a node is not deterministic",
+        "squall: the same plan produced a different run: the environment differs, or a node \
+         is not deterministic",
     );
     let trace = dir.and_then(|dir| fs::read_to_string(dir.join("trace.jsonl")).ok());
     let Some(before) = trace else { return Ok(()) };

@@ -200,7 +200,7 @@ impl Kernel {
     pub(crate) fn delays_at(&mut self, step: Step) -> bool {
         let Some((delays, tid)) = self.delays.as_mut().zip(self.current) else { return false };
         let Some(thread) = self.threads.get_mut(&tid) else { return false };
-        if self.probe != Probe::Off || thread.is_internal && delays.plan.is_instrumented {
+        if self.probe != Probe::Off || thread.is_internal {
             return false;
         }
         let Some((site, moment, action)) = thread.enter_site(step) else { return false };

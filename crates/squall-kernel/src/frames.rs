@@ -123,9 +123,6 @@ wire! {
         stall_max_ms: u64,
         /// Whether to send a [`Frame::CallLog`] for each call.
         logs_calls: bool,
-        /// Whether clocks and sockets behave as they did for plans of generator 3, whose nodes must
-        /// keep their hashes.
-        is_generator_3: bool,
         /// Directories that programs see under another path. The first match applies.
         mounts: Vec<Mount>,
         /// Whether to send a [`Frame::FileRead`] for the installed files that programs open.
@@ -136,21 +133,16 @@ wire! {
         is_copy_on_write: bool,
         /// Whether other machines use the same upper tree; see [`Frame::ViewChanged`].
         shares_view: bool,
-        /// Whether calls on changed files outside `/tmp` take no time and get no delays, as in the
-        /// runs of plans from before the view.
-        has_free_changes: bool,
         /// The time, in ns since 1970, that installed files seem to precede; see `disk/times.rs`.
         start_time: Option<u64>,
-        /// Whether the seed also chooses addresses and the uptime.
-        is_randomized: bool,
+        /// Whether the seed also chooses addresses and the uptime, as it does for a test command.
+        varies_layout: bool,
         /// The number of process IDs and ephemeral ports that are skipped at the start.
         id_offset: u32,
         /// Present if the root is a container's image.
         container: Option<Container>,
         /// Whether each request and file operation waits for squall; see `effects.rs`.
         reports_effects: bool,
-        /// Whether a file's change time can differ from its modification time.
-        tracks_change_times: bool,
         /// Whether to send a [`Frame::Checkpoint`] for each copy in `checkpoint_dir`.
         marks_checkpoints: bool,
     }
@@ -169,8 +161,6 @@ wire! {
         empty_dir: Vec<u8>,
         /// Its volumes. An inner one precedes an outer one.
         volumes: Vec<Volume>,
-        /// Whether it has its own process IDs, `/proc` and name server. Older plans lack them.
-        has_namespaces: bool,
         /// Whether process 1 is Docker's init, instead of the main command.
         has_init: bool,
     }
@@ -369,8 +359,6 @@ wire! {
         spares_calls: bool,
         /// Whether the thread with the highest priority runs, instead of a random one.
         has_priorities: bool,
-        /// Whether Python gets its hooks, and the JVM's own threads get no delays.
-        is_instrumented: bool,
         /// Whether the turn ends with [`Frame::Started`] once a runtime has started up.
         awaits_start_up: bool,
         /// The only addresses that may get breakpoints, in order.

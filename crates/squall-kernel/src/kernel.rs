@@ -210,7 +210,7 @@ impl Kernel {
 
     /// Returns whether this is a node on standard input and output, which has no network.
     pub(crate) const fn is_standalone(&self) -> bool {
-        self.config.ip == 0 && !self.config.is_generator_3
+        self.config.ip == 0
     }
 
     /// Notes that a program was refused a feature, which may explain why it fails.
@@ -228,7 +228,7 @@ impl Kernel {
         (self.entropy, self.schedule) = (Random(seeds.next()), Random(seeds.next()));
         self.last_id = (config.index + 1) * IDS_PER_MACHINE + config.id_offset;
         self.network.ports_tried = config.id_offset;
-        if config.is_randomized {
+        if config.varies_layout {
             self.clock.extra_uptime = seeds.below(EXTRA_UPTIME_SECONDS_MAX) * SECOND;
         }
         self.config = config;

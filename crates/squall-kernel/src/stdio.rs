@@ -16,17 +16,8 @@ const STDOUT: u64 = 2;
 const MARKS_VARIABLE: &str = "SQUALL_CHECKPOINT_MARKS";
 const MARK: &[u8] = b"{\"src\":\"\",\"dest\":\"timer\",\"body\":{\"type\":\"checkpoint\"}}\n";
 /// The variables that differ between two runs of one plan, and could change a program's addresses.
-const VOLATILE_VARIABLES: [&str; 9] = [
-    MARKS_VARIABLE,
-    "SQUALL_SHIM",
-    "SQUALL_RUN",
-    "SQUALL_GENERATOR",
-    "SQUALL_DATA",
-    "PWD",
-    "OLDPWD",
-    "SHLVL",
-    "_",
-];
+const VOLATILE_VARIABLES: [&str; 8] =
+    [MARKS_VARIABLE, "SQUALL_SHIM", "SQUALL_RUN", "SQUALL_DATA", "PWD", "OLDPWD", "SHLVL", "_"];
 /// A shim delays threads at locks. The model sees only the rarer waits for a lock, and delays fewer
 /// of them, because a runtime's own threads wait far more often.
 const STALL_RARITY: u64 = 8;
@@ -97,7 +88,6 @@ impl Stdio {
             preempt_one_in: one_in,
             stall_one_in: one_in * STALL_RARITY,
             stall_max_ms,
-            is_generator_3: get("SQUALL_GENERATOR").is_some_and(|version| version == b"3"),
             ..Config::default()
         };
         env.retain(|entry| VOLATILE_VARIABLES.iter().all(|name| value(entry, name).is_none()));

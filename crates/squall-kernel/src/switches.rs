@@ -165,7 +165,7 @@ impl Kernel {
     pub(crate) fn add_python_hooks(&self, program: &[u8], env: &mut Vec<Vec<u8>>) {
         const PATH: &[u8] = b"PYTHONPATH=";
 
-        if !is_python(program) || !self.delays.as_ref().is_some_and(|it| it.plan.is_instrumented) {
+        if !is_python(program) || self.delays.is_none() {
             return;
         }
         let own =

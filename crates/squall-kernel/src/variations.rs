@@ -78,7 +78,7 @@ impl Kernel {
     pub(crate) fn vary(&mut self, settings: Variations) {
         // Even if a seed is used twice, programs must not get the same random bytes twice.
         self.entropy = Random::new(self.entropy.next() ^ Random::new(settings.seed).next());
-        if self.config.is_randomized {
+        if self.config.varies_layout {
             self.clock.extra_uptime += self.entropy.below(UPTIME_STEP_NS_MAX);
         }
 

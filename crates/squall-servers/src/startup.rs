@@ -420,7 +420,7 @@ impl Startup<'_> {
     }
 
     /// Waits for a series of requests, each of which has its own timeout. Fails on a storm, or if
-    /// the user interrupts. A timer for these checks could change the hashes of saved plans.
+    /// the user interrupts.
     async fn wait_for_requests<T>(
         &self,
         requests: impl Future<Output = T>,

@@ -67,6 +67,7 @@ mod host;
 mod latency;
 mod queue;
 
+pub mod build_id;
 pub mod exception;
 pub mod faults;
 pub mod knobs;

@@ -21,13 +21,9 @@ pub struct Schedule {
     pub counts_steps: bool,
     /// The time of [`Variation::Midnight`], in ns since the start of the run.
     pub midnight_ns: u64,
-    /// Whether Python and the JVM are instrumented. Older plans repeat only without that.
-    pub is_instrumented: bool,
     /// Replaces `seed` during the runtime's start-up, which then has no variations, so that many
     /// runs can share it.
     pub boot_seed: Option<u64>,
-    /// Whether the seeds also choose addresses and the uptime. Older plans lack that.
-    pub is_randomized: bool,
     /// The number of process IDs and ports that are skipped. The sites of delays depend on it.
     pub id_offset: u16,
     /// Starts the run this much later. It serves to find out whether the time decides a run.

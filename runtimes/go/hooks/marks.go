@@ -1,6 +1,5 @@
 // Added to package syscall: marks the place of each checkpoint among the program's messages, and in
-// the log of syncs. checkpoints.rs and sync_log.rs describe the formats. Without marks, it neither
-// locks nor allocates, because either would change the hashes of older plans under a shim.
+// the log of syncs. checkpoints.rs and sync_log.rs describe the formats.
 
 package syscall
 

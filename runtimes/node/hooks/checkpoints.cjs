@@ -90,7 +90,7 @@ function watch(owner, name) {
   });
 }
 
-/** Adds the operations that older plans did not interrupt. Only a power loss can interrupt a sync. */
+/** Adds syncs and the operations of file handles. Only a power loss can interrupt a sync. */
 function watchHandlesAndSyncs() {
   for (const name of syncs ? ["fsync", "fdatasync"] : []) {
     watch(fs, name);

@@ -3,7 +3,7 @@
 `checkpoints.rs` describes the protocol, and the marks that order the copies among the messages.
 
 The shim may switch threads at each call in this file, as it does in the program. Adding or removing
-a call in a hook therefore changes the hashes of saved runs.
+a call in a hook therefore changes the schedule of a seed.
 """
 
 from __future__ import annotations

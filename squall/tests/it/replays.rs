@@ -184,5 +184,5 @@ fn run_of_a_changed_built_in_node_replays_to_the_same_verdict() {
     ended
         .assert_code(0)
         .assert_stdout_contains("✓ held")
-        .assert_stdout_contains("the built-in node has changed");
+        .assert_stdout_contains("different events, but the same verdict");
 }

@@ -124,6 +124,7 @@ fn build_plan(latency_us: u64) -> Arc<Plan> {
         format: "squall-plan".to_owned(),
         v: 1,
         generator: GENERATOR,
+        build: None,
         workload: "ping".to_owned(),
         seed: 1,
         clock: ClockKind::Virtual,

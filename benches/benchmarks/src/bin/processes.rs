@@ -130,6 +130,7 @@ fn build_plan(names: &[String], latency_us: u64) -> Plan {
         format: "squall-plan".into(),
         v: 1,
         generator: GENERATOR,
+        build: None,
         workload: "echo".into(),
         seed: 1,
         clock: ClockKind::Wall,

@@ -119,6 +119,7 @@ fn main() {
         format: "squall-plan".to_owned(),
         v: 1,
         generator: GENERATOR,
+        build: None,
         workload: "release".to_owned(),
         seed: 1,
         clock: ClockKind::Virtual,

@@ -119,12 +119,7 @@ fn count_operators(script: &str) -> Option<usize> {
 }
 
 /// Replaces such a command with the invocations of its test programs, which are kept in `dir`.
-/// With `fails_fast`, as in older plans, the first failure ends a run.
-pub(super) fn compile(
-    command: &mut TestCommand,
-    dir: &Path,
-    fails_fast: bool,
-) -> Result<Compiled, Failure> {
+pub(super) fn compile(command: &mut TestCommand, dir: &Path) -> Result<Compiled, Failure> {
     let Some(call) = ToolCall::parse(&command.script) else {
         if command.script.contains("go test") {
             print_stderr("squall: every run compiles again; pass go test or cargo test on its own");
@@ -141,7 +136,7 @@ pub(super) fn compile(
     build.variables =
         CARGO_RUNNERS.map(|name| (name.into(), recorder.display().to_string())).into();
     if tool == "go" {
-        prepare_go_build(&mut build, &call, &recorder, fails_fast)?;
+        prepare_go_build(&mut build, &call, &recorder)?;
         // The compiled tests report their own locks and channels.
         command.breakpoints = Some(Vec::new());
         let defaults = GO_DEFAULTS.into_iter().filter(|(name, _)| std::env::var_os(name).is_none());
@@ -169,10 +164,8 @@ pub(super) fn compile(
     if scripts.is_empty() {
         return Err(failure_with_output(&format!("{tool} test has no test program"), &output));
     }
-    command.script = match call.has_flag("no-fail-fast") || !fails_fast {
-        true => format!("{} || status=$?; exit ${{status:-0}}", scripts.join(" || status=$?; ")),
-        false => scripts.join(" && "),
-    };
+    command.script =
+        format!("{} || status=$?; exit ${{status:-0}}", scripts.join(" || status=$?; "));
     command.environment.mounts.push((dir, PROGRAMS_DIR.into()));
 
     let verbose_script = (tool == "go").then(|| scripts.join(" -test.v; ") + " -test.v");
@@ -183,17 +176,15 @@ fn prepare_go_build(
     build: &mut TestCommand,
     call: &ToolCall,
     recorder: &Path,
-    fails_fast: bool,
 ) -> Result<(), Failure> {
     let dir = recorder.parent().unwrap_or(recorder);
     let directory = Some(build.directory.join(&call.directory)).filter(|it| it.is_dir());
     build.variables = go_test_variables(directory.as_ref().unwrap_or(&build.directory))?;
     build.variables.push(("GOTMPDIR".to_owned(), dir.display().to_string()));
 
-    let failfast = if fails_fast { " -failfast" } else { "" };
     for (_, flags) in build.variables.iter_mut().filter(|(name, _)| name == "GOFLAGS") {
         // In older versions of Go, vet cannot read the files that an overlay adds.
-        flags.push_str(&format!(" -vet=off{failfast} '-exec={}'", recorder.display()));
+        flags.push_str(&format!(" -vet=off '-exec={}'", recorder.display()));
 
         if call.words[..call.tool_index].iter().any(|word| word.starts_with("GOFLAGS=")) {
             let prefix = format!("{EXTEND_GOFLAGS} {}", shell_quote(flags));

@@ -12,9 +12,6 @@ use crate::hunt::{write_command_row, write_row};
 const DEBUG_INFORMATION: &str = "for source lines, run in the project's directory, and compile \
     with debug information: -g for C, C++ and Java, or CARGO_PROFILE_TEST_DEBUG=1 for Rust. \
     Shells, python -I, Bun and Deno have none";
-const INEXACT_SWITCH: &str = "this plan is from an older squall, which switched threads before any \
-    line of Python. CPython 3.10 and later switch mainly at calls and loops, so hunt again to see \
-    whether the failure can occur there";
 
 pub(super) fn write_failure(run: &TestRun, out: &mut String) {
     let (paint, details) = (Painter::stdout(), Details::of(run));
@@ -57,10 +54,9 @@ pub(super) fn write_schedule(run: &TestRun, is_minimal: bool, places: &Places, o
         write_row(std::mem::take(&mut name), &row, out);
     }
 
-    let is_between_lines = |it: &Delay| it.kind == StepKind::Line && !places.has_exact_switches;
     for (index, delay) in run.delays.iter().enumerate().filter(|_| run.delays.len() <= DELAYS_MAX) {
         let own = places.delays.get(index).cloned().unwrap_or_default();
-        write_delay(delay, &own, is_between_lines(delay), out);
+        write_delay(delay, &own, out);
     }
     if let Some(order) = &places.order {
         let threads = Vec::from_iter(order.delayed.iter().chain(&order.meanwhile));
@@ -81,18 +77,14 @@ pub(super) fn write_schedule(run: &TestRun, is_minimal: bool, places: &Places, o
         }
         write_row("cause", &cause.describe(), out);
     }
-    if run.failure.is_some() && run.delays.iter().any(is_between_lines) {
-        write_row("note", INEXACT_SWITCH, out);
-    }
     if places.lacks_lines() {
         write_row("note", DEBUG_INFORMATION, out);
     }
 }
 
-fn write_delay(delay: &Delay, places: &DelayPlaces, is_between_lines: bool, out: &mut String) {
+fn write_delay(delay: &Delay, places: &DelayPlaces, out: &mut String) {
     let when = format!("{} ms at {}: ", delay.ms, format_time(delay.at_ms));
     match &places.delayed {
-        Some(place) if is_between_lines => write_place("delay", &(when + "before "), place, out),
         Some(place) => write_place("delay", &when, place, out),
         None => write_row("delay", &(when + &escape_for_display(&delay.what)), out),
     }

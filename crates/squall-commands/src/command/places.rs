@@ -17,7 +17,7 @@ use super::callbacks::{Callback, find_inversion, has_run_node};
 use super::cause::find_timeout;
 use super::decision::find_deciding_step;
 use super::inputs::{is_installed, list_files};
-use super::python::{PythonHooks, describe_position, is_delayed};
+use super::python::{describe_position, is_delayed};
 use super::runner::{Details, Runner};
 use crate::servers::simulation::Project;
 
@@ -74,8 +74,6 @@ pub(super) struct Places {
     pub(super) callbacks: Option<CallbackOrder>,
     /// Whether the command has run Node.js, whose stacks cannot be read.
     pub(super) has_node: bool,
-    /// Whether Python was delayed only where the interpreter itself can switch threads.
-    pub(super) has_exact_switches: bool,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -125,11 +123,7 @@ impl Places {
         let mut locator =
             Locator { command, run, reader: StackReader::default(), root, files: OnceCell::new() };
 
-        let mut places = Self {
-            has_node: has_run_node(run),
-            has_exact_switches: runner.plan.python_hooks == PythonHooks::SwitchPoints,
-            ..Self::default()
-        };
+        let mut places = Self { has_node: has_run_node(run), ..Self::default() };
         locator.locate_waits(&mut places);
         for delay in run.delays.iter().filter(|_| run.delays.len() <= DELAYS_MAX) {
             places.delays.push(locator.locate(delay.step, &locator.steps_during(delay), false));

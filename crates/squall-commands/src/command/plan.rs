@@ -9,9 +9,9 @@ use squall_servers::command::Schedule;
 use squall_terminal::exit::Failure;
 use squall_terminal::files::read_text;
 use squall_terminal::secrets::{self, MissingSecrets};
+use squall_world::build_id;
 
 use super::inputs::Inputs;
-use super::python::PythonHooks;
 use crate::cli::TestArgs;
 use crate::replay::{find_copied_directory, repository_root};
 use crate::servers::simulation::{Project, RecordedEnvironment};
@@ -21,6 +21,9 @@ use crate::test::parse_seconds_as_ms;
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct CommandPlan {
+    /// The build of squall that saved the plan. The plans of 8911823 and earlier have none.
+    #[serde(default)]
+    pub(super) build: Option<String>,
     pub(super) command: String,
     pub(super) directory: PathBuf,
     /// The working directory relative to the Git root, or `None` outside a repository.
@@ -31,8 +34,6 @@ pub(crate) struct CommandPlan {
     pub(super) start_time: Option<StartTime>,
     pub(super) ignored_assertions: Vec<String>,
     pub(super) schedule: Schedule,
-    #[serde(default)]
-    pub(super) python_hooks: PythonHooks,
     /// The results of the run. One in real time has no hash.
     pub(super) failure: Option<String>,
     pub(super) hash: Option<String>,
@@ -60,16 +61,14 @@ impl CommandPlan {
         let relative = |root| directory.strip_prefix(root).ok().map(Path::to_owned);
         let start_time =
             StartTime::chosen(args.start_time.as_deref())?.unwrap_or_else(StartTime::now);
-        let mut schedule = Schedule::default();
-        schedule.is_instrumented = true;
         Ok(Self {
+            build: Some(build_id::current().to_owned()),
             command: command.to_owned(),
             in_checkout: repository_root(&directory).and_then(relative),
             time_limit_ms: parse_seconds_as_ms("--time-limit", &args.time_limit, 1)?,
             start_time: Some(start_time),
             ignored_assertions: args.ignore_assertion.clone(),
-            schedule,
-            python_hooks: PythonHooks::SwitchPoints,
+            schedule: Schedule::default(),
             failure: None,
             hash: None,
             environment: RecordedEnvironment::capture(Project::in_place(&directory)),
@@ -87,7 +86,8 @@ impl CommandPlan {
     /// Returns `None` for any other kind of plan. A plan tests the checkout that contains it.
     pub(crate) fn read(file: &Path) -> Result<Option<Self>, Failure> {
         let text = read_text(file).unwrap_or_default();
-        let Some(json) = Self::detect(&text) else { return Ok(None) };
+        let Some(mut json) = Self::detect(&text) else { return Ok(None) };
+        remove_obsolete_keys(&mut json);
         let invalid = |error| Failure::data(format!("{}: {error}", file.display()));
         let mut plan = Self::deserialize(json).map_err(invalid)?;
         let file = file.canonicalize()?;
@@ -103,7 +103,7 @@ impl CommandPlan {
     /// Returns its file, which has a reference in place of each secret, and only those values of
     /// the user's shell that the run has used.
     pub(super) fn to_json(&self) -> String {
-        let mut plan = self.clone();
+        let mut plan = Self { build: Some(build_id::current().to_owned()), ..self.clone() };
         let project = Project::around(&self.directory);
         let files = self.inputs.iter().flat_map(|inputs| inputs.read_own(&project));
         let mut texts = [self.command.clone().into_bytes()].into_iter().chain(files);
@@ -151,5 +151,16 @@ impl CommandPlan {
         let mut environment = self.environment.apply(&Project::in_place(&self.directory));
         environment.start_time_ns = self.start_time.map(StartTime::as_ns);
         environment
+    }
+}
+
+/// Removes the keys with which earlier versions selected their own behavior.
+fn remove_obsolete_keys(plan: &mut Value) {
+    for (parent, key) in
+        [("", "python_hooks"), ("/schedule", "is_instrumented"), ("/schedule", "is_randomized")]
+    {
+        if let Some(Value::Object(object)) = plan.pointer_mut(parent) {
+            object.remove(key);
+        }
     }
 }

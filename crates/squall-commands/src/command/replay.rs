@@ -14,7 +14,7 @@ use super::report::{Report, Verb};
 use super::runner::{Details, Runner, check_environment};
 use super::{CommandPlan, time_of_day, without_real_time};
 use crate::cli::ReplayArgs;
-use crate::replay::{list_names, missing_secrets_error};
+use crate::replay::{describe_other_build, list_names, missing_secrets_error};
 use crate::start_time::StartTime;
 
 /// The time limit for the search around a saved schedule.
@@ -46,6 +46,7 @@ pub(crate) fn replay(saved: &CommandPlan, args: &ReplayArgs) -> Result<u8, Failu
     let variables = plan.adopt_variables().join(", ");
     let mut runner = Runner::new(plan, store, saved.hash.is_some())?;
     let mut report = Report::new(Verb::Replay, saved.schedule.seed, runner.is_repeatable(), saved);
+    report.warnings.extend(describe_other_build(saved.build.as_deref()));
     let mut run = reproduce(&runner, saved)?;
     if !is_identical(&run, saved) && !variables.is_empty() {
         if run.failure.is_none() && saved.failure.is_some() {

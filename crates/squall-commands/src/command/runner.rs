@@ -92,9 +92,8 @@ impl Runner {
             command.variables = runner_variables(true);
             command.environment = plan.apply_environment();
             command.environment.reports_files = true;
-            let compiled =
-                compile::compile(&mut command, files.path(), !plan.schedule.is_instrumented)?;
-            plan.python_hooks.mount(&mut command, files.path())?;
+            let compiled = compile::compile(&mut command, files.path())?;
+            python::mount_hooks(&mut command, files.path())?;
 
             // A runner that searches for tests must not see the saved runs, which change.
             let store = store.canonicalize()?;

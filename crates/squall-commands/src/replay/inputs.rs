@@ -14,8 +14,6 @@ pub(crate) struct ChangedInputs {
     pub(crate) may_be_fix: bool,
     /// The variables that the project mentions, but that are unset and could not be restored.
     pub(crate) missing: Vec<String>,
-    /// Whether the run is from a version of squall that recorded no inputs.
-    pub(crate) is_unrecorded: bool,
     /// The variables that may have changed unnoticed.
     pub(crate) withheld: Vec<String>,
 }
@@ -32,7 +30,6 @@ impl ChangedInputs {
     /// Says why a replay differs from the recorded run.
     pub(crate) fn cause(&self) -> String {
         match self.names.len() {
-            _ if self.is_unrecorded => "an older model of Linux made the earlier run".to_owned(),
             0 => "the run differs, but no recorded file or variable does".to_owned(),
             1 => format!("{} has changed", list(&self.names)),
             _ => format!("{} have changed", list(&self.names)),
@@ -42,7 +39,7 @@ impl ChangedInputs {
     /// Returns what the reader should know about a replay that differs, unless that is evident.
     pub(crate) fn caveat(&self, has_stopped_failing: bool) -> Option<String> {
         let mut sentences = Vec::new();
-        if self.names.is_empty() && !self.is_unrecorded {
+        if self.names.is_empty() {
             sentences.push("A library, the user, the CPU or squall itself may differ.".to_owned());
             if !self.withheld.is_empty() {
                 let names = list(&self.withheld);

@@ -12,7 +12,7 @@ use crate::replay::{ChangedInputs, list_names};
 
 pub(crate) fn find_changed_inputs(plan: &Plan) -> Result<ChangedInputs, Failure> {
     let Some(recording) = Recording::of(plan) else {
-        return Ok(ChangedInputs { is_unrecorded: true, ..ChangedInputs::default() });
+        return Ok(ChangedInputs::default());
     };
     let project = Project::of(plan);
     let environment = RecordedEnvironment::of(plan);
@@ -29,7 +29,7 @@ pub(crate) fn find_changed_inputs(plan: &Plan) -> Result<ChangedInputs, Failure>
     let others = variables.iter().filter(|name| !mentioned.contains(name));
     names.extend(missing.iter().chain(&mentioned).chain(others).map(|name| format!("${name}")));
     let withheld = environment.withheld_variables().map(|name| format!("${name}")).collect();
-    Ok(ChangedInputs { names, may_be_fix, missing, is_unrecorded: false, withheld })
+    Ok(ChangedInputs { names, may_be_fix, missing, withheld })
 }
 
 fn find_changed_images(plan: &Plan, project: &Project) -> Result<Vec<String>, Failure> {

@@ -25,11 +25,6 @@ impl Kernel {
         self.config.container.is_some()
     }
 
-    /// See [`Container::has_namespaces`](crate::Container).
-    pub(crate) fn has_namespaces(&self) -> bool {
-        self.config.container.as_ref().is_some_and(|container| container.has_namespaces)
-    }
-
     /// Returns the volume that holds a path, and the rest of that path.
     pub(crate) fn find_volume<'p>(&self, path: &'p [u8]) -> Option<(&Volume, &'p [u8])> {
         let mut volumes = self.config.container.as_ref()?.volumes.iter();

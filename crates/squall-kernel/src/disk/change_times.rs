@@ -23,14 +23,12 @@ impl Disk {
 impl Kernel {
     /// Advances the change time of a file, given the inode number that programs see.
     pub(super) fn mark_number_changed(&mut self, number: u64) {
-        if self.config.tracks_change_times {
-            self.disk.set_change_time(number, self.clock.wall());
-        }
+        self.disk.set_change_time(number, self.clock.wall());
     }
 
     /// Advances the change time of a private file.
     pub(super) fn mark_changed(&mut self, area: Area, real_inode: u64) {
-        if self.config.tracks_change_times && area.is_private() {
+        if area.is_private() {
             let number = self.inode(real_inode, area).number;
             self.mark_number_changed(number);
         }

@@ -25,7 +25,7 @@ impl Caller<'_> {
     /// examined that path were free, so no delay could follow them.
     pub(super) fn delay_before_change(&mut self, path: &Path, call: Call) -> Outcome<()> {
         let was_examined_freely = matches!(path.entry.area, Area::Lower | Area::Merged);
-        if !was_examined_freely || self.kernel.config.has_free_changes {
+        if !was_examined_freely {
             return Ok(());
         }
         let has_yielded = core::mem::replace(&mut self.thread().attempt.has_yielded, true);

@@ -119,7 +119,7 @@ impl Caller<'_> {
             "/proc/stat" => {
                 let cpus = each_cpu(|cpu| format!("cpu{cpu} 0 0 0 0 0 0 0 0 0 0\n"));
                 let clock = &self.kernel.clock;
-                let booted = match self.kernel.has_namespaces() {
+                let booted = match self.kernel.is_container() {
                     true => clock.wall().saturating_sub(clock.uptime()) / SECOND,
                     false => 0,
                 };

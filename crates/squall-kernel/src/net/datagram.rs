@@ -130,7 +130,7 @@ impl Caller<'_> {
         }
         let (src, dest) = self.route(id, dest)?;
         self.kernel.socket(id).take_error()?;
-        if dest == NAME_SERVER && self.kernel.has_namespaces() {
+        if dest == NAME_SERVER && self.kernel.is_container() {
             if let Some(response) = self.kernel.answer_query(&bytes) {
                 self.kernel.receive_datagram(dest, src, response);
             }

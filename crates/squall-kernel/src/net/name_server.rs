@@ -70,7 +70,7 @@ impl Kernel {
     /// Returns a file that directs a container's resolver to the name server.
     pub(crate) fn resolver_file(&self, path: &[u8]) -> Option<String> {
         Some(match path {
-            _ if !self.has_namespaces() => return None,
+            _ if !self.is_container() => return None,
             b"/etc/hosts" => format!("127.0.0.1 localhost\n{} {}\n", self.ip(), self.config.name),
             b"/etc/resolv.conf" => format!("nameserver {}\noptions ndots:0\n", NAME_SERVER.ip()),
             b"/etc/nsswitch.conf" => "passwd: files\ngroup: files\nhosts: files dns\n".into(),

@@ -92,18 +92,17 @@ impl Caller<'_> {
         // Programs detect these features by setting them to anything.
         let is_probe =
             matches!(key, (IPPROTO_UDP, _) | (SOL_SOCKET, SO_ZEROCOPY) | (IPPROTO_TCP, TCP_ULP));
-        let was_accepted = self.kernel.config.is_generator_3 && !is_probe;
         match OPTIONS.iter().find(|row| row.0 == key) {
             // Erlang copies a listener's options to each connection, even those that are off.
             _ if value.iter().all(|byte| *byte == 0) && !is_probe => Ok(()),
             Some((_, name, Effect::Unsupported)) => {
                 unsupported(alloc::format!("set the socket option {name}"))
             }
-            Some((_, name, Effect::Refused)) if !was_accepted => {
+            Some((_, name, Effect::Refused)) => {
                 self.kernel.report_missing(name);
                 fail(ENOPROTOOPT)
             }
-            None if !was_accepted => {
+            None => {
                 self.kernel.report_missing("the socket options that docs/system-calls.md omits");
                 fail(ENOPROTOOPT)
             }

@@ -190,7 +190,6 @@ impl Caller<'_> {
         let datagrams = || Object::Datagrams(Datagrams::default());
         let any = Address::Inet(SocketAddrV4::new(Ipv4Addr::UNSPECIFIED, 0));
         let (object, local) = match (family, kind, protocol as u32) {
-            (AF_INET6, ..) if self.kernel.config.is_generator_3 => return fail(EAFNOSUPPORT),
             (AF_INET | AF_INET6, SOCK_STREAM, 0 | IPPROTO_TCP) => (stream(Kind::Tcp), any),
             (AF_INET | AF_INET6, SOCK_DGRAM, 0 | IPPROTO_UDP) => (datagrams(), any),
             (AF_UNIX, SOCK_STREAM, _) => (stream(Kind::Unix), Address::Unix(Vec::new())),
@@ -338,7 +337,7 @@ impl Caller<'_> {
 
     /// A path also gets a real entry, which programs can inspect and remove.
     fn bind_unix(&mut self, name: Vec<u8>) -> Outcome<Address> {
-        if name.is_empty() && !self.kernel.config.is_generator_3 {
+        if name.is_empty() {
             self.kernel.network.ports_tried += 1;
             let name = alloc::format!("\0{:05x}", self.kernel.network.ports_tried);
             return Ok(Address::Unix(name.into()));

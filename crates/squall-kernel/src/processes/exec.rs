@@ -115,7 +115,7 @@ impl Caller<'_> {
                 self.describe_program(&invoked, &env);
                 let linker_fd = self.open_dynamic_linker(fd);
                 let layout =
-                    if self.kernel.config.is_randomized { self.kernel.entropy.next() } else { 0 };
+                    if self.kernel.config.varies_layout { self.kernel.entropy.next() } else { 0 };
                 let mut program =
                     Program { fd, path, args, env, random: [0; 16], layout, linker_fd };
                 self.kernel.add_python_hooks(&file.absolute, &mut program.env);

@@ -139,7 +139,7 @@ impl Kernel {
         if self.processes.get(&parent).is_none_or(Process::ignores_children) {
             self.processes.remove(&pid);
         }
-        if self.has_namespaces() {
+        if self.is_container() {
             self.leave_container(pid);
         }
         self.processes.retain(|_, child| child.parent != pid || child.status.is_none());

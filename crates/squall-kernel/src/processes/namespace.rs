@@ -20,11 +20,11 @@ pub(super) const PIDS_MAX: usize = 32_768;
 impl Kernel {
     /// Returns the ID under which programs see the process that starts the commands.
     pub(crate) fn outside_pid(&self) -> u32 {
-        if self.has_namespaces() { 0 } else { INIT }
+        if self.is_container() { 0 } else { INIT }
     }
 
     pub(super) fn is_first_process(&self, pid: u32) -> bool {
-        pid == FIRST_PID && self.has_namespaces()
+        pid == FIRST_PID && self.is_container()
     }
 
     fn main_pid(&self) -> u32 {
@@ -34,7 +34,7 @@ impl Kernel {
 
     /// Starts the container for its main command, unless it runs. Returns the command's parent.
     pub(super) fn start_container(&mut self) -> u32 {
-        if !self.has_namespaces() || self.processes.contains_key(&FIRST_PID) {
+        if !self.is_container() || self.processes.contains_key(&FIRST_PID) {
             return self.outside_pid();
         }
 
@@ -97,7 +97,7 @@ impl Kernel {
 
     /// Many commands never reap the orphans that they adopt, so zombies have a higher limit.
     pub(super) fn has_room_for_process(&self) -> bool {
-        if !self.has_namespaces() {
+        if !self.is_container() {
             return self.processes.len() < PROCESSES_MAX;
         }
         let running = self.processes.values().filter(|it| it.status.is_none()).count();

@@ -47,7 +47,7 @@ impl Process {
 impl Caller<'_> {
     /// Records the program that is about to replace the current one.
     pub(super) fn describe_program(&mut self, path: &[u8], env: &[Vec<u8>]) {
-        if self.kernel.has_namespaces() {
+        if self.kernel.is_container() {
             self.process().name_after(path);
             self.process().environment = join_strings(env);
         }
@@ -55,7 +55,7 @@ impl Caller<'_> {
 
     /// A process has the name of its first thread.
     pub(crate) fn rename_process(&mut self, address: u64) {
-        if self.kernel.has_namespaces()
+        if self.kernel.is_container()
             && self.tid == self.pid
             && let Ok(mut name) = self.load_string(address)
         {
@@ -65,7 +65,7 @@ impl Caller<'_> {
     }
 
     fn parse_process_path<'a>(&'a self, path: &'a [u8]) -> Option<ProcessPath<'a>> {
-        if !self.kernel.has_namespaces() {
+        if !self.kernel.is_container() {
             return None;
         }
         let (name, mut rest) = split_first_name(str::from_utf8(path).ok()?.strip_prefix("/proc/")?);
@@ -89,7 +89,7 @@ impl Caller<'_> {
     /// Returns the names in a directory, if it is one of these.
     pub(crate) fn list_proc_directory(&self, path: &[u8]) -> Option<Vec<Vec<u8>>> {
         let to_name = |number: &u32| number.to_string().into_bytes();
-        if path == b"/proc" && self.kernel.has_namespaces() {
+        if path == b"/proc" && self.kernel.is_container() {
             let pids = self.kernel.processes.keys().map(to_name);
             return Some(pids.chain(MACHINE_ENTRIES.map(Vec::from)).collect());
         }
@@ -127,7 +127,7 @@ impl Caller<'_> {
     pub(crate) fn read_proc_file(&self, path: &[u8]) -> Option<String> {
         let uptime = self.kernel.clock.uptime();
         match path {
-            _ if !self.kernel.has_namespaces() => return None,
+            _ if !self.kernel.is_container() => return None,
             b"/proc/sys/kernel/pid_max" => return Some(format!("{PIDS_MAX}\n")),
             b"/proc/uptime" => {
                 return Some(format!(

@@ -34,7 +34,6 @@ impl Kernel {
     /// Returns the reading of a clock, unless its owner is gone.
     pub(crate) fn cpu_time(&self, clock: CpuClock) -> Option<u64> {
         match clock {
-            _ if self.config.is_generator_3 => Some(self.clock.busy),
             CpuClock::Process(pid) => Some(self.processes.get(&pid)?.cpu_ns),
             CpuClock::Thread(tid) => Some(self.threads.get(&tid)?.cpu_ns),
         }

@@ -89,8 +89,7 @@ impl Kernel {
     /// Reads the clock with this id, in ns. It needs no trap, and switches no thread.
     pub fn read_clock(&mut self, id: u64) -> Option<u64> {
         self.clock.readings += 1;
-        let is_slow =
-            self.clock.readings.is_multiple_of(SLOW_READING_PERIOD) && !self.config.is_generator_3;
+        let is_slow = self.clock.readings.is_multiple_of(SLOW_READING_PERIOD);
         let is_slow = is_slow || self.delays.is_some() && self.clock.readings > BUSY_READINGS;
         self.clock.spend(if is_slow { SLOW_READING_NS } else { READING_NS });
         let time = self.time_on(id).ok()?;
@@ -110,7 +109,7 @@ impl Kernel {
     /// Moves the deadlines that are times on the wall clock, before that clock gets a new offset.
     pub(crate) fn follow_wall_clock(&mut self, offset: u64) {
         let shift = self.clock.wall_offset.wrapping_sub(offset).cast_signed();
-        if shift == 0 || self.config.is_generator_3 {
+        if shift == 0 {
             return;
         }
         let threads = self

@@ -26,8 +26,6 @@ pub(super) fn variations_frame(schedule: &Schedule) -> Frame {
 pub(super) fn boot_schedule(schedule: &Schedule) -> Option<Schedule> {
     let mut boot = Schedule::default();
     boot.seed = schedule.boot_seed?;
-    boot.is_randomized = schedule.is_randomized;
-    boot.is_instrumented = schedule.is_instrumented;
     // Without an end of the start-up, this is the whole run, which must list its steps.
     boot.variations.push(Variation::LockSwitches);
     boot.delays = Some(Vec::new());
@@ -37,7 +35,6 @@ pub(super) fn boot_schedule(schedule: &Schedule) -> Option<Schedule> {
 pub(super) fn delay_plan(schedule: &Schedule) -> DelayPlan {
     let mut plan = DelayPlan::default();
     plan.spares_calls = !schedule.variations.contains(&Variation::ThreadDelays);
-    plan.is_instrumented = schedule.is_instrumented;
     plan.fixed_order_step = schedule.fixed_order.map(|(step, _)| step);
     plan.fixed_order = schedule.fixed_order.map_or(0, |(_, order)| order);
     plan.has_priorities = schedule.has_priorities;

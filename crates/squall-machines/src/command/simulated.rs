@@ -227,7 +227,7 @@ impl TestCommand {
         let ip = switch::machine_address(0).ip;
         let mut config = Config::default();
         config.seed = schedule.boot_seed.unwrap_or(schedule.seed);
-        config.is_randomized = schedule.is_randomized;
+        config.varies_layout = true;
         config.id_offset = schedule.id_offset.into();
         "squall".clone_into(&mut config.name);
         config.ip = ip.to_bits();

@@ -36,7 +36,7 @@ impl TestCommand {
 /// Returns how far the wall clock advances after a shared start-up, because many tests seed their
 /// random numbers from it. Midnight must stay right after its clock reading.
 pub(super) fn step_after_start_up(schedule: &Schedule) -> u64 {
-    let advances = schedule.is_randomized && !schedule.variations.contains(&Variation::Midnight);
+    let advances = !schedule.variations.contains(&Variation::Midnight);
     if advances { mix(schedule.seed) % STEP_NS_MAX } else { 0 }
 }
 

@@ -16,16 +16,14 @@ pub(super) fn apply_env_files(service: &mut Value, files: &mut ProjectFiles) -> 
     let mut entries: Vec<Value> = Vec::new();
     for entry in array_items(&service["env_file"].take()) {
         match entries.iter_mut().find(|it| it["path"] == entry["path"]) {
-            Some(earlier) if !files.is_legacy => *earlier = entry.clone(),
-            _ => entries.push(entry.clone()),
+            Some(earlier) => *earlier = entry.clone(),
+            None => entries.push(entry.clone()),
         }
     }
 
     let mut outer = Variables::new();
-    if !files.is_legacy {
-        let own = object_fields(&service["environment"]);
-        outer.extend(own.filter_map(|(name, value)| Some((name.clone(), scalar_text(value)?))));
-    }
+    let own = object_fields(&service["environment"]);
+    outer.extend(own.filter_map(|(name, value)| Some((name.clone(), scalar_text(value)?))));
     outer.extend(files.variables.clone());
 
     let mut variables = Variables::new();

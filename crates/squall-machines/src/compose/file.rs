@@ -193,16 +193,14 @@ impl ComposeFile {
         let mut variables = to_text(volatile.chain(environment.variables.iter().cloned()));
         variables.insert("PWD".to_owned(), directory_of(path).to_string_lossy().into_owned());
 
-        let mut found = ProjectFiles::find(path, variables, environment.has_legacy_compose)?;
+        let mut found = ProjectFiles::find(path, variables)?;
         let resolved = super::resolve::resolve(&mut found)?;
         let file = Self::new(&["docker", "compose"], found.name.clone(), resolved);
         let mut file = file.list_services(&found, requested)?;
 
-        if !found.is_legacy {
-            for Service { name, .. } in file.services.clone() {
-                let completed = file.complete_service(&name, &mut found);
-                completed.map_err(|why| format!("{}: {name}: {why}", display(path)))?;
-            }
+        for Service { name, .. } in file.services.clone() {
+            let completed = file.complete_service(&name, &mut found);
+            completed.map_err(|why| format!("{}: {name}: {why}", display(path)))?;
         }
         Ok(Self { sources: found.sources, ..file })
     }

@@ -20,10 +20,7 @@ pub(super) struct Normalizer<'a> {
 
 impl Normalizer<'_> {
     pub(super) fn normalize(&self, service: &mut Map<String, Value>) {
-        let is_legacy = self.project.is_legacy;
-        if !is_legacy {
-            remove_empty_settings(service);
-        }
+        remove_empty_settings(service);
 
         for (key, value) in service {
             let items = one_or_more(value).iter();
@@ -31,14 +28,14 @@ impl Normalizer<'_> {
                 "environment" => self.to_variables(value),
                 "volumes" => items.map(|it| self.to_volume(it)).collect(),
                 "tmpfs" => items.cloned().collect(),
-                "ports" | "expose" if !is_legacy => {
+                "ports" | "expose" => {
                     items.flat_map(|it| expand_port_range(it).unwrap_or(vec![it.clone()])).collect()
                 }
-                "depends_on" if !value.is_object() && !is_legacy => {
+                "depends_on" if !value.is_object() => {
                     let started = json!({ "condition": "service_started", "required": true });
                     items.filter_map(scalar_text).map(|name| (name, started.clone())).collect()
                 }
-                "depends_on" | "networks" if !value.is_object() => {
+                "networks" if !value.is_object() => {
                     items.filter_map(scalar_text).map(|name| (name, json!({}))).collect()
                 }
                 "env_file" => Value::from_iter(items.map(|it| {
@@ -69,11 +66,6 @@ impl Normalizer<'_> {
                 None => (it, None),
             });
         let pairs = listed.chain(object_fields(value).map(|(name, it)| (&**name, scalar_text(it))));
-        if self.project.is_legacy {
-            let inherited = |name| self.project.variables.get(name).cloned();
-            return pairs.map(|(name, value)| (name, value.or(inherited(name)))).collect();
-        }
-
         let mut table: Value = pairs.collect();
         if value.is_array() {
             table[LIST_MARKER] = Value::Null;

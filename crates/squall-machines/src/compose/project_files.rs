@@ -32,23 +32,13 @@ pub(super) struct ProjectFiles {
     pub(super) variables: Variables,
     /// All files that have been read so far.
     pub(super) sources: Vec<PathBuf>,
-    /// See [`Environment::has_legacy_compose`](crate::Environment::has_legacy_compose).
-    pub(super) is_legacy: bool,
 }
 
 impl ProjectFiles {
     /// Finds the project as `docker compose up` would in the directory of `path`.
-    pub(super) fn find(path: &Path, variables: Variables, is_legacy: bool) -> Result<Self, String> {
+    pub(super) fn find(path: &Path, variables: Variables) -> Result<Self, String> {
         let files = vec![path.to_owned()];
-        let mut project =
-            Self { name: String::new(), files, variables, sources: Vec::new(), is_legacy };
-        if is_legacy {
-            project.name = legacy_name(path);
-            project.variables.entry(NAME_VARIABLE.to_owned()).or_insert(project.name.clone());
-            project.files.extend(ComposeFile::find_override_file(path));
-            return project.add_default_variables(directory_of(path)).map(|()| project);
-        }
-
+        let mut project = Self { name: String::new(), files, variables, sources: Vec::new() };
         // Compose reads `.env` twice, so that its own settings are visible in earlier lines too.
         let outer = project.variables.clone();
         project.add_default_variables(directory_of(path))?;
@@ -92,8 +82,7 @@ impl ProjectFiles {
             return Err(format!("{} is not UTF-8 text of at most 1 MiB", display(path)));
         }
 
-        let text = String::from_utf8_lossy(&bytes).into_owned();
-        Ok(if self.is_legacy { text.replace("\r\n", "\n") } else { text })
+        Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
     /// Adds the variables of an env file to `own`. In its values, those of `outer` take precedence.
@@ -108,7 +97,7 @@ impl ProjectFiles {
             warn_once(format!("{} is read as one line; end its lines with LF", display(path)));
         }
 
-        let parsed = parse_env_file(&text, outer, own, self.is_legacy);
+        let parsed = parse_env_file(&text, outer, own);
         parsed.map_err(|error| error.in_file(&display(path)))
     }
 
@@ -193,10 +182,4 @@ fn remove_punctuation(name: &str) -> String {
 
 fn normalize_name(name: &str) -> String {
     remove_punctuation(&name.to_lowercase()).trim_start_matches(['-', '_']).to_owned()
-}
-
-fn legacy_name(path: &Path) -> String {
-    let root = std::fs::read_to_string(path).ok().and_then(|text| Entry::from_yaml(&text).ok());
-    let named = root.and_then(|root| root.get("name")?.text().ok());
-    remove_punctuation(&named.unwrap_or_else(|| directory_name(path)))
 }

@@ -50,9 +50,7 @@ pub(super) fn resolve(project: &mut ProjectFiles) -> Result<Value, String> {
                 inherit_values(table, &project.variables);
             }
         }
-        if !project.is_legacy {
-            add_linked_dependencies(service);
-        }
+        add_linked_dependencies(service);
     }
     Ok(merged)
 }
@@ -102,24 +100,15 @@ impl Document {
 
 impl Resolver<'_> {
     fn load_project(&mut self, files: &[PathBuf], directory: &Path) -> Result<Value, String> {
-        let is_legacy = self.project.is_legacy;
         let mut merged = json!({});
         for path in files {
-            let directory = if is_legacy { directory_of(path) } else { directory };
             for document in self.load_file(path, directory)? {
-                if !is_legacy {
-                    check_file(&document.source).map_err(|it| document.describe(&it))?;
-                }
+                check_file(&document.source).map_err(|it| document.describe(&it))?;
                 apply_tags(&mut merged, &document.source);
                 merge_projects(&mut merged, self.follow_references(document)?);
             }
         }
 
-        if is_legacy {
-            for (_, service) in fields_mut(&mut merged, "services") {
-                apply_env_files(service, self.project)?;
-            }
-        }
         Ok(merged)
     }
 
@@ -131,11 +120,9 @@ impl Resolver<'_> {
         }
 
         // A service can extend an included one.
-        if !self.project.is_legacy {
-            apply_tags(&mut merged, &document.source);
-            merge_projects(&mut merged, document.value);
-            document.value = merged.take();
-        }
+        apply_tags(&mut merged, &document.source);
+        merge_projects(&mut merged, document.value);
+        document.value = merged.take();
 
         let mut extended = document.value.clone();
         for (name, _) in object_fields(&document.value["services"]) {
@@ -174,9 +161,7 @@ impl Resolver<'_> {
         }
         self.project.variables = outer;
 
-        if !self.project.is_legacy {
-            add_build_contexts(&mut included, directory);
-        }
+        add_build_contexts(&mut included, directory);
         Ok(included)
     }
 
@@ -193,10 +178,7 @@ impl Resolver<'_> {
     fn load_file(&mut self, path: &Path, directory: &Path) -> Result<Vec<Document>, String> {
         self.count_reference()?;
         let text = self.project.read(path)?;
-        let sources = match self.project.is_legacy {
-            true => Entry::from_yaml(&text).map(|first| vec![first]),
-            false => Entry::from_yaml_documents(&text),
-        };
+        let sources = Entry::from_yaml_documents(&text);
 
         let mut documents = Vec::new();
         for source in sources.map_err(|error| error.in_file(&display(path)))? {
@@ -209,11 +191,10 @@ impl Resolver<'_> {
     }
 
     fn convert(&self, source: &Entry, directory: &Path) -> Result<Value, String> {
-        let mut file = match self.project.is_legacy {
-            _ if !source.is_table() => return Err("this is not a Compose file".to_owned()),
-            true => source.json(),
-            false => to_value(source),
-        };
+        if !source.is_table() {
+            return Err("this is not a Compose file".to_owned());
+        }
+        let mut file = to_value(source);
         interpolate_all(&mut file, &self.project.variables)?;
 
         let normalizer = Normalizer { project: self.project, directory };
@@ -241,9 +222,7 @@ impl Resolver<'_> {
         let mut service = service.ok_or_else(|| unknown(&document.path, name))?.clone();
         let included = Entry::default();
         let source = document.service(name).unwrap_or(&included);
-        if !self.project.is_legacy {
-            check_service(source).map_err(|error| document.describe(&error))?;
-        }
+        check_service(source).map_err(|error| document.describe(&error))?;
         let Some(extends) = service.remove("extends") else { return Ok(service.into()) };
 
         let base_name = extends.get("service").unwrap_or(&extends).as_str().unwrap_or_default();

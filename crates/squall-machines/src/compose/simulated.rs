@@ -114,10 +114,6 @@ impl ComposeFile {
             services.push(described.map_err(|why| format!("{} {why}", service.name))?);
         }
 
-        for service in &mut services {
-            service.container.has_namespaces = !environment.has_legacy_containers;
-        }
-
         let empty_dir = sources.empty_dir().map_err(|error| error.to_string())?;
         volumes::attach(self, &images, project_dir, &empty_dir, &mut services)?;
         Ok(services)

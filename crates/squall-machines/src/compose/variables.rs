@@ -103,9 +103,8 @@ pub(super) fn parse_env_file(
     text: &str,
     outer: &Variables,
     own: &mut Variables,
-    is_legacy: bool,
 ) -> Result<(), Error> {
-    let mut visible = if is_legacy { Variables::new() } else { own.clone() };
+    let mut visible = own.clone();
     visible.extend(outer.clone());
 
     let mut rest = text.trim_start();
@@ -122,10 +121,10 @@ pub(super) fn parse_env_file(
         let is_valid = name.chars().all(|it| it.is_alphanumeric() || "_.-[]".contains(it));
         match separator {
             _ if line.starts_with('#') => {}
-            _ if !is_valid && !is_legacy => return Err(error("expected NAME=VALUE".to_owned())),
+            _ if !is_valid => return Err(error("expected NAME=VALUE".to_owned())),
             Some(at) => {
                 let value;
-                (value, after) = parse_value(&rest[at + 1..], &visible, is_legacy)
+                (value, after) = parse_value(&rest[at + 1..], &visible)
                     .map_err(|why| error(format!("{name}: {why}")))?;
                 visible.insert(name.to_owned(), outer.get(name).unwrap_or(&value).clone());
                 own.insert(name.to_owned(), value);
@@ -138,17 +137,12 @@ pub(super) fn parse_env_file(
 }
 
 /// Returns the value at the start of a text, and the rest.
-fn parse_value<'t>(
-    text: &'t str,
-    variables: &Variables,
-    is_legacy: bool,
-) -> Result<(String, &'t str), String> {
+fn parse_value<'t>(text: &'t str, variables: &Variables) -> Result<(String, &'t str), String> {
     let trimmed = text.trim_start_matches([' ', '\t']);
     let mut chars = trimmed.chars();
     let Some(quote @ ('"' | '\'')) = chars.next() else {
         // In `NAME= # text`, Compose takes the comment as the value.
-        let text = if is_legacy { text } else { trimmed };
-        let (line, rest) = text.split_once('\n').unwrap_or((text, ""));
+        let (line, rest) = trimmed.split_once('\n').unwrap_or((trimmed, ""));
         let value = line.split(" #").next().unwrap_or_default().trim();
         return Ok((interpolate(value, variables)?, rest));
     };
@@ -162,10 +156,10 @@ fn parse_value<'t>(
                 ('"', 'n') => value.push('\n'),
                 ('"', 'r') => value.push('\r'),
                 ('"', 't') => value.push('\t'),
-                ('"', 'a') if !is_legacy => value.push('\x07'),
-                ('"', 'b') if !is_legacy => value.push('\x08'),
-                ('"', 'f') if !is_legacy => value.push('\x0c'),
-                ('"', 'v') if !is_legacy => value.push('\x0b'),
+                ('"', 'a') => value.push('\x07'),
+                ('"', 'b') => value.push('\x08'),
+                ('"', 'f') => value.push('\x0c'),
+                ('"', 'v') => value.push('\x0b'),
                 ('"', '$') => value.push_str("$$"),
                 ('"', escaped @ ('"' | '\\')) | ('\'', escaped @ '\'') => value.push(escaped),
                 (_, other) => value.extend(['\\', other]),

@@ -33,8 +33,8 @@ pub(super) struct ContainerState {
 impl State {
     pub(super) fn set_running(&mut self, node: usize, is_running: bool) {
         self.machines[node].container.is_running = is_running;
-        for (machine, service) in self.machines.iter_mut().zip(&self.environment.services) {
-            machine.container.has_stale_names = service.container.has_namespaces;
+        for machine in self.machines.iter_mut().take(self.environment.services.len()) {
+            machine.container.has_stale_names = true;
         }
     }
 
@@ -86,7 +86,7 @@ impl Simulation {
     /// a description of each step. Any other node is only killed.
     pub async fn redeploy(&self, node: usize, grace_period: Duration, report: &dyn Fn(&str)) {
         let service = self.state().environment.services.get(node).cloned();
-        let Some(service) = service.filter(|it| it.container.has_namespaces) else {
+        let Some(service) = service else {
             return self.kill(node, false);
         };
 

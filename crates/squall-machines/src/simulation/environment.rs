@@ -48,18 +48,9 @@ pub struct Environment {
     /// The real directory that programs see as `/`, such as an unpacked container image. The
     /// default is the root of this computer. No run changes it, or any mount.
     pub root: Option<PathBuf>,
-    /// Whether calls on changed files outside `/tmp` and the data directory take no time and get no
-    /// delays. Plans from before the private view need that.
-    pub has_free_changes: bool,
     /// The wall clock at the start, in ns since 1970. No installed file seems newer. By default, it
     /// is 2026-01-01, and files keep their times.
     pub start_time_ns: Option<u64>,
-    /// Whether containers lack their own process IDs, `/proc` and name server, bind mounts with
-    /// files lose no power, and no machine has change times. Older plans need that.
-    pub has_legacy_containers: bool,
-    /// Whether a Compose file is read as for plans without the knob `cluster_revision`. It differs
-    /// from Compose in details, such as the project's name, on which those plans' runs depend.
-    pub has_legacy_compose: bool,
     /// The directory in which the images of a Compose file are cached.
     pub image_cache: PathBuf,
     /// The services of a Compose file, one for each node. They get none of the variables or mounts.
@@ -95,9 +86,7 @@ impl Environment {
 
     pub(crate) fn configure(&self, config: &mut Config) {
         config.is_copy_on_write = true;
-        config.has_free_changes = self.has_free_changes;
         config.start_time = self.start_time_ns;
-        config.tracks_change_times = !self.has_legacy_containers;
         config.root = self.root.clone().unwrap_or_default().into_os_string().into_vec();
         config.reports_files = self.reports_files;
         config.reports_effects =

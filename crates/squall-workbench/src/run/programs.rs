@@ -226,7 +226,6 @@ pub(super) fn process_spec_with_env(
         shim::file_hooks::are_needed(plan) || shim::virtual_syncs::needs_hooks(&spec.program, plan);
     let mut spec =
         shim::prepare_launch_with(spec, LaunchMode::from_plan(plan), has_hooks, &plan.nodes)?;
-    shim::layer::select_generator(&mut spec, plan);
     shim::file_hooks::request_marks(&mut spec, plan);
     report_syncs(&mut spec, plan)?;
     Ok(Some(spec))

@@ -8,6 +8,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use squall_terminal::secrets::{self, Masker, MissingSecrets};
 use squall_world::Plan;
+use squall_world::build_id;
 use squall_world::knobs::{Knobs, NodeKnobs};
 
 /// The directories that programs write to, or that squall fills while they run.
@@ -17,7 +18,7 @@ const STREAM_DIRS: [&str; 2] = ["node-logs", "node-inputs"];
 #[derive(Debug)]
 pub(super) struct LogGuard(pub(super) PathBuf);
 
-/// Returns a plan's file, which has a reference in place of each secret.
+/// Returns the file of a plan that this build has run. It has a reference in place of each secret.
 ///
 /// # Panics
 /// Never panics, because masking changes only the contents of strings.
@@ -25,7 +26,7 @@ pub(super) struct LogGuard(pub(super) PathBuf);
 pub fn plan_without_secrets(plan: &Plan) -> String {
     register_inputs(plan);
 
-    let mut shared = plan.clone();
+    let mut shared = Plan { build: Some(build_id::current().to_owned()), ..plan.clone() };
     let arguments = &mut shared.knobs.nodes.args;
     *arguments = arguments.iter().map(|argument| withhold_argument(argument)).collect();
     rewrite_user_text(&mut shared.knobs, &mut |json| {

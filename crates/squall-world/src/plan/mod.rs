@@ -32,9 +32,8 @@ pub(crate) use self::check::{TIME_MAX_US, check_actor_name};
 /// | 4 | a closer model of Linux; plans of simulated servers record their environment |
 /// | 5 | a crash within a step keeps the messages that preceded it |
 ///
-/// Plans from earlier versions still run, with the same draws and the same clients. With a user's
-/// program they keep their hashes; with a built-in node, the hash changes when the node does.
-/// Earlier runs of simulated servers are compared only by their verdicts.
+/// Plans from earlier versions still run, but only the [build](Plan::build) that made a plan is sure
+/// to repeat its hash.
 pub const GENERATOR: u32 = 5;
 
 /// The complete description of a run.
@@ -47,6 +46,10 @@ pub struct Plan {
     pub v: u32,
     /// The [`GENERATOR`] version of the program that created the plan.
     pub generator: u32,
+    /// The [build](crate::build_id) of squall that made the plan. The plans of 8911823 and earlier
+    /// have none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub build: Option<String>,
     /// The workload.
     pub workload: String,
     /// The seed for all random draws, written as `0x…`.
@@ -247,13 +250,14 @@ impl Plan {
         text
     }
 
-    /// Returns a hash of the whole plan.
+    /// Returns a hash of the whole plan, apart from its build.
     ///
     /// # Panics
     /// Never panics, because a plan consists only of strings, integers and maps of them.
     #[must_use]
     pub fn digest(&self) -> u64 {
-        xxh3_64(&serde_json::to_vec(self).expect("a plan is plain data"))
+        let plan = Self { build: None, ..self.clone() };
+        xxh3_64(&serde_json::to_vec(&plan).expect("a plan is plain data"))
     }
 
     /// Returns the kind of each event, in order.

@@ -287,6 +287,7 @@ fn plan(names: &[String], events: Vec<EventPlan>) -> Plan {
         format: "squall-plan".into(),
         v: 1,
         generator: GENERATOR,
+        build: None,
         workload: "echo".into(),
         seed: 7,
         clock: ClockKind::Wall,

@@ -8,8 +8,7 @@ mod guard;
 use std::path::Path;
 use std::{fs, io};
 
-use serde::{Deserialize, Serialize};
-use squall_runtimes::python::{BETWEEN_LINES, COMMAND_LOADER, SWITCHES};
+use squall_runtimes::python::{COMMAND_LOADER, SWITCHES};
 use squall_servers::command::{Location, PYTHON_HOOKS_DIR, TestCommand, ThreadStack};
 
 pub(super) use self::guard::TracingGuard;
@@ -41,36 +40,19 @@ const OPTIMIZED_CALLS: [&str; 4] = ["len", "isinstance", "type", "append"];
 const GENERATOR_CALL: &str = "after a call in this line; CPython 3.11 does not switch after a call \
     that only creates a generator or a coroutine";
 
-/// The versions of the hooks.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "kebab-case")]
-pub(super) enum PythonHooks {
-    /// Threads switch before any line of the project. Only older plans have this.
-    #[default]
-    BetweenLines,
-    /// Threads switch where the interpreter itself can switch them.
-    SwitchPoints,
-}
-
-impl PythonHooks {
-    /// Writes the hooks to a new directory in `parent`, and mounts that for the command.
-    pub(super) fn mount(self, command: &mut TestCommand, parent: &Path) -> io::Result<()> {
-        let dir = parent.canonicalize()?.join("python");
-        let files = match self {
-            Self::BetweenLines => vec![BETWEEN_LINES],
-            Self::SwitchPoints => [COMMAND_LOADER, SWITCHES].concat(),
-        };
-        for (name, text) in files {
-            let path = dir.join(name);
-            fs::create_dir_all(path.parent().unwrap_or(&dir))?;
-            fs::write(path, text)?;
-        }
-
-        let project = Project::around(&command.directory).root().join("");
-        fs::write(dir.join("project"), project.as_os_str().as_encoded_bytes())?;
-        command.environment.mounts.push((dir, PYTHON_HOOKS_DIR.into()));
-        Ok(())
+/// Writes the hooks to a new directory in `parent`, and mounts that for the command.
+pub(super) fn mount_hooks(command: &mut TestCommand, parent: &Path) -> io::Result<()> {
+    let dir = parent.canonicalize()?.join("python");
+    for (name, text) in [COMMAND_LOADER, SWITCHES].concat() {
+        let path = dir.join(name);
+        fs::create_dir_all(path.parent().unwrap_or(&dir))?;
+        fs::write(path, text)?;
     }
+
+    let project = Project::around(&command.directory).root().join("");
+    fs::write(dir.join("project"), project.as_os_str().as_encoded_bytes())?;
+    command.environment.mounts.push((dir, PYTHON_HOOKS_DIR.into()));
+    Ok(())
 }
 
 /// Returns a warning for each reason why the hooks have left out switches.

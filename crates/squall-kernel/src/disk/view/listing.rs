@@ -56,9 +56,6 @@ impl Caller<'_> {
         let (real, area) = (file.fd, file.area);
         let mut listing = match file.listing.take() {
             Some(listing) => listing,
-            None if !area.is_private() && self.kernel.config.is_generator_3 => {
-                return self.forward(Call::Getdents, [real, out, room]);
-            }
             None => {
                 let mut entries = self.list_view(real, area)?;
                 let path = self.path_of(fd)?;

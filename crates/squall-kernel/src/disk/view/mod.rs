@@ -141,8 +141,7 @@ impl Kernel {
     pub(crate) const fn is_free(&self, area: Area) -> bool {
         match area {
             Area::System | Area::Lower | Area::Merged => true,
-            Area::Upper => self.config.has_free_changes,
-            Area::Temp | Area::Data => false,
+            Area::Upper | Area::Temp | Area::Data => false,
         }
     }
 

@@ -209,7 +209,7 @@ fn add(
 
     let durability = if own.is_for_data(contents) {
         Durability::of_volume(contents, volume.is_shared)
-    } else if service.container.has_namespaces && own.may_hold_data() {
+    } else if own.may_hold_data() {
         own.durability_of_used_mount(all, contents, project_dir, volume.is_shared)
     } else {
         Durability::Irrelevant
@@ -237,7 +237,7 @@ fn add(
     }
 
     // The mount of a disk only tells squall where its files came from.
-    let is_bound = matches!(own.source, Source::Bind(_)) && service.container.has_namespaces;
+    let is_bound = matches!(own.source, Source::Bind(_));
     if volume.disk_contents.is_none() || is_bound {
         let mut mount = Mount::default();
         mount.source = to_bytes(contents);

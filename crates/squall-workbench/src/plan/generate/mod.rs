@@ -12,6 +12,7 @@ use serde_json::{Value, json};
 use squall_check::statistics::Target;
 use squall_node::{Duration, Random, draw_key, hash_text, random_word};
 use squall_workload::DOMAIN_SLOT;
+use squall_world::build_id;
 use squall_world::faults::FaultKind;
 use squall_world::knobs::{Knobs, NameList, NilRead};
 use squall_world::{
@@ -80,6 +81,7 @@ pub fn plan_with(settings: &Settings, seed: u64, clock: Clock, traffic: &Traffic
         format: "squall-plan".to_owned(),
         v: 1,
         generator: GENERATOR,
+        build: Some(build_id::current().to_owned()),
         workload: settings.workload.name.to_owned(),
         seed,
         clock: if is_wall { ClockKind::Wall } else { ClockKind::Virtual },

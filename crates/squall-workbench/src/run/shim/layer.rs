@@ -39,13 +39,6 @@ pub(super) fn is_needed(
     Ok(*known.entry(key).or_insert(found == ProbeResult::NoTurns))
 }
 
-/// Makes the layer behave as it did when an old plan was written, so that the plan keeps its hash.
-pub(crate) fn select_generator(spec: &mut ProcessSpec, plan: &Plan) {
-    if plan.generator <= 3 && LaunchMode::from_plan(plan) == LaunchMode::Shim && runs(spec) {
-        spec.env.push(("SQUALL_GENERATOR".into(), "3".into()));
-    }
-}
-
 /// Returns whether the loader runs a prepared program.
 pub(crate) fn runs(spec: &ProcessSpec) -> bool {
     squall_layer::executable().is_ok_and(|loader| loader == spec.program)

@@ -82,8 +82,6 @@ impl CommandHunt {
     fn empty_schedule(&self, seed: u64) -> Schedule {
         let mut schedule = Schedule::default();
         schedule.seed = seed;
-        schedule.is_instrumented = true;
-        schedule.is_randomized = true;
         schedule.delay_ms_max = self.delay_ms_max;
         schedule
     }

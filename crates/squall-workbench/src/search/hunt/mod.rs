@@ -92,7 +92,7 @@ type ShouldStop<'a> = &'a (dyn Fn() -> bool + Sync);
 #[derive(Debug)]
 pub struct Hunt {
     settings: Settings,
-    /// The caller's node. Released programs may rely on a hunt being unwind safe.
+    /// The caller's node. The wrapper keeps a hunt unwind safe.
     own_node: AssertUnwindSafe<Option<Launcher>>,
     depth: Depth,
     clock: Clock,

@@ -131,9 +131,9 @@ impl ProcessSpec {
     }
 
     /// Returns the seed of an incarnation. A real process does not repeat its random numbers after
-    /// a restart. Outside hunts it does, because the hashes of saved runs depend on that.
+    /// a restart.
     fn incarnation_seed(&self, incarnation: u32) -> u64 {
-        if self.is_in_hunt() { self.seed ^ (u64::from(incarnation) << 40) } else { self.seed }
+        self.seed ^ (u64::from(incarnation) << 40)
     }
 
     /// Returns the seed of Python's string hashes in virtual time.
