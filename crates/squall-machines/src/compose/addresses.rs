@@ -7,8 +7,9 @@ use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use serde_json::Value;
+use squall_compose::{array_items, object_fields};
 
-use super::file::{ComposeFile, array_items, object_fields};
+use super::file::ComposeFile;
 use crate::switch::{self, Address};
 
 /// The prefix length of a network that declares no subnet for an address.

@@ -5,14 +5,14 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Map, Value, json};
+use squall_compose::{
+    PROFILES_VARIABLE, ProjectFiles, Variables, apply_env_files, array_items, check_references,
+    directory_of, display, object_fields, split_commands,
+};
 use squall_config::Entry;
 
 use super::bind_mounts::{self, MountCopies};
-use super::complete::{apply_env_files, split_commands};
-use super::project_files::{PROFILES_VARIABLE, ProjectFiles, directory_of, display};
 use super::replicas::{self, REPLICA_KEY};
-use super::schema::check_references;
-use super::variables::Variables;
 use super::{capture_output, find_compose_command, run_docker};
 use crate::Environment;
 
@@ -35,8 +35,6 @@ const REPLACED_KEYS: &[&str] = &[
     "x-squall",
     REPLICA_KEY,
 ];
-/// The files that Compose reads by default. It merges `NAME.override.yaml` into them.
-const DEFAULT_FILE_NAMES: [&str; 2] = ["compose", "docker-compose"];
 
 /// A Compose file with its variables, includes and defaults resolved.
 #[derive(Clone, Debug)]
@@ -72,14 +70,6 @@ pub struct Service {
     pub(crate) hostname: String,
     /// All names under which other services can reach it.
     pub(crate) aliases: Vec<String>,
-}
-
-pub(crate) fn array_items(value: &Value) -> impl Iterator<Item = &Value> {
-    value.as_array().into_iter().flatten()
-}
-
-pub(crate) fn object_fields(value: &Value) -> impl Iterator<Item = (&String, &Value)> {
-    value.as_object().into_iter().flatten()
 }
 
 /// Returns the container's port in `80`, `"8080:80/tcp"` or `{target: 80}`.
@@ -150,7 +140,7 @@ impl ComposeFile {
     pub fn read_with_services(path: &Path, requested: &[String]) -> Result<Self, String> {
         let command = find_compose_command()?;
         let project = format!("squall-{:08x}", crate::nonce() >> 32);
-        let found = ProjectFiles::find(path, to_text(std::env::vars_os()), false)?;
+        let found = ProjectFiles::find(path, to_text(std::env::vars_os()))?;
         let mut file = Self::new(command, project, Value::Null);
 
         let mut config = file.compose_command(&found.files[0]);
@@ -194,7 +184,7 @@ impl ComposeFile {
         variables.insert("PWD".to_owned(), directory_of(path).to_string_lossy().into_owned());
 
         let mut found = ProjectFiles::find(path, variables)?;
-        let resolved = super::resolve::resolve(&mut found)?;
+        let resolved = squall_compose::resolve(&mut found)?;
         let file = Self::new(&["docker", "compose"], found.name.clone(), resolved);
         let mut file = file.list_services(&found, requested)?;
 
@@ -273,14 +263,6 @@ impl ComposeFile {
     #[must_use]
     pub fn definition(&self, service: &str) -> &Value {
         &self.resolved["services"][service]
-    }
-
-    /// Returns the file that `docker compose up` would merge into the one at `path`, if it exists.
-    #[must_use]
-    pub fn find_override_file(path: &Path) -> Option<PathBuf> {
-        let stem = path.file_stem()?.to_str().filter(|stem| DEFAULT_FILE_NAMES.contains(stem))?;
-        let named = |extension| path.with_file_name(format!("{stem}.override.{extension}"));
-        ["yaml", "yml"].into_iter().map(named).find(|file| file.is_file())
     }
 
     /// Returns the name under which the file declares a service, or the service of a replica.

@@ -3,24 +3,16 @@
 //! Each service joins the network of a holder container, whose only interface leads to the switch.
 //! Its address and its links therefore survive restarts, and its image needs no changes.
 //!
-//! A simulation needs no container. It starts from `resolve.rs` and `simulated.rs`.
+//! A simulation needs no container. It starts from `squall-compose` and `simulated.rs`.
 
 mod addresses;
 mod bind_mounts;
-mod complete;
 mod container;
-mod document;
 mod file;
 mod image;
-mod long_forms;
-mod project_files;
 mod replicas;
-mod resolve;
-mod scalars;
-mod schema;
 mod simulated;
 pub(crate) mod stop_signal;
-mod variables;
 mod volumes;
 
 use std::cell::Cell;

@@ -1,8 +1,8 @@
 //! Turns each scaled service into one service for each replica.
 
 use serde_json::{Map, Value, json};
+use squall_compose::{array_items, object_fields};
 
-use super::file::{array_items, object_fields};
 use crate::NODES_MAX;
 
 /// The key under which a replica records its service and its other host names.

@@ -3,17 +3,14 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 
 use serde_json::{Value, json};
+use squall_compose::{Variables, array_items, object_fields, scalar_text, warn_once};
 use squall_images::{Image, ImageRequest, ImageSources, resolve_in_root};
 use squall_kernel::{Config, Container, Mount};
-use squall_terminal::out::{escape_for_display, print_stderr};
 
-use super::file::{ComposeFile, Service, array_items, object_fields};
-use super::resolve::scalar_text;
+use super::file::{ComposeFile, Service};
 use super::stop_signal::parse_signal;
-use super::variables::Variables;
 use super::volumes::{self, to_bytes};
 
 const DEFAULT_PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
@@ -76,22 +73,14 @@ impl SimulatedService {
 
 impl ComposeFile {
     /// Prepares the services of a [resolved](Self::resolve) file, in their order.
+    /// `project_dir` is the directory of the cluster file.
     ///
     /// # Errors
     /// Names a setting that cannot be simulated, or an image that is unavailable.
-    pub fn simulate(&self, sources: &ImageSources) -> Result<Vec<SimulatedService>, String> {
-        self.simulate_in(Path::new(""), sources, &crate::Environment::default())
-    }
-
-    /// Like [`ComposeFile::simulate`], for a file in `project_dir` and a plan's environment.
-    ///
-    /// # Errors
-    /// Names a setting that cannot be simulated, or an image that is unavailable.
-    pub fn simulate_in(
+    pub fn simulate(
         &self,
         project_dir: &Path,
         sources: &ImageSources,
-        environment: &crate::Environment,
     ) -> Result<Vec<SimulatedService>, String> {
         for Service { name, .. } in &self.services {
             let is_set = |key: &&str| {
@@ -269,14 +258,4 @@ fn look_up_user(text: &str, root: &Path) -> Result<(Container, String), String> 
     };
     let home = account.and_then(|row| row.get(5)).copied().unwrap_or("/");
     Ok((container, home.to_owned()))
-}
-
-/// Prints a difference from Docker. Every run of a hunt reads the file, so repetitions are dropped.
-pub(super) fn warn_once(text: String) {
-    static SHOWN: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
-
-    let line = format!("squall: {}", escape_for_display(&text));
-    if SHOWN.lock().unwrap_or_else(PoisonError::into_inner).insert(text) {
-        print_stderr(&line);
-    }
 }

@@ -75,7 +75,7 @@ pub(super) fn fill_disks(
         }
     }
 
-    let keeps_times = config.container.as_ref().is_some_and(|it| it.has_namespaces);
+    let keeps_times = config.container.is_some();
     let mut used = BTreeSet::new();
     let mut frames = Vec::new();
     while let Some((original, name)) = pending.pop() {

@@ -30,7 +30,7 @@ impl ClusterFile {
         environment: Option<&Environment>,
     ) -> Result<Self, Failure> {
         let root = Entry::from_yaml(text).map_err(|error| invalid(path, &error))?;
-        if let Some(other) = ComposeFile::find_override_file(path)
+        if let Some(other) = squall_compose::find_override_file(path)
             && let Ok(root) = Entry::from_yaml(&read_text(&other)?)
             && let Some(settings) = root.get("x-squall")
         {
@@ -77,8 +77,7 @@ impl ClusterFile {
         sources.cache.clone_from(&environment.image_cache);
         sources.recorded = recorded.unwrap_or_default();
         sources.archives = self.list_archives().map_err(|error| invalid(&self.path, &error))?;
-        self.services =
-            compose.simulate_in(&self.directory(), &sources, environment).map_err(not_simulated)?;
+        self.services = compose.simulate(&self.directory(), &sources).map_err(not_simulated)?;
 
         let mut pairs = self.nodes.iter_mut().zip(&self.services);
         pairs

@@ -52,6 +52,7 @@ const LAYERS: &[(&str, u8)] = &[
     ("squall-debugger", 6),
     ("squall-config", 5),
     ("squall-images", 5),
+    ("squall-compose", 6),
     ("squall-machines", 6),
     ("squall-clients", 7),
     ("squall-har", 9),
@@ -86,6 +87,7 @@ const SAME_LAYER_DEPENDENCIES: &[(&str, &str)] = &[
     ("squall-node", "squall-collections"),
     ("squall-history", "squall-collections"),
     ("squall-replica", "squall-raft"),
+    ("squall-machines", "squall-compose"),
     ("squall-store", "squall-raft-kv"),
 ];
 

@@ -6,13 +6,14 @@ use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use squall_compose::{array_items, object_fields, warn_once};
 use squall_images::{Image, resolve_in_root};
 use squall_kernel::{Mount, Volume};
 
 use self::durability::Durability;
 use super::bind_mounts::is_system_path;
-use super::file::{ComposeFile, array_items, object_fields};
-use super::simulated::{SimulatedService, warn_once};
+use super::file::ComposeFile;
+use super::simulated::SimulatedService;
 
 #[derive(Clone, PartialEq, Eq)]
 enum Source {

@@ -1,22 +1,21 @@
-//! Resolves a Compose file without Compose, which a simulation must not need.
+//! Merges the files of a project, and follows their references.
 //!
 //! The result has the long form of each setting that a simulation uses, and absolute paths.
-//! `tests/compose/compare.py` compares it with Compose's own.
 
 use std::path::{Path, PathBuf};
 
 use serde_json::{Map, Value, json};
 use squall_config::{Entry, Error};
 
-use super::complete::{add_linked_dependencies, apply_env_files};
-use super::document::{
+use crate::complete::add_linked_dependencies;
+use crate::document::{
     LIST_MARKER, VARIABLE_TABLES, apply_tags, fields_mut, merge_projects, merge_services, to_value,
 };
-use super::file::{array_items, object_fields};
-use super::long_forms::{Normalizer, restore_types};
-use super::project_files::{ProjectFiles, directory_of, display};
-use super::schema::{check_file, check_service};
-use super::variables::{Variables, interpolate_all};
+use crate::long_forms::{Normalizer, restore_types};
+use crate::project_files::{ProjectFiles, directory_of, display};
+use crate::schema::{check_file, check_service};
+use crate::variables::{Variables, interpolate_all};
+use crate::{array_items, object_fields};
 
 /// A project with more uses of `extends` and `include` is rejected, and so is a cycle.
 const REFERENCES_MAX: u32 = 200;
@@ -37,7 +36,7 @@ struct Document {
 }
 
 /// Returns the merged files of a project, with the services of all profiles.
-pub(super) fn resolve(project: &mut ProjectFiles) -> Result<Value, String> {
+pub fn resolve(project: &mut ProjectFiles) -> Result<Value, String> {
     let files = project.files.clone();
     let directory = directory_of(&files[0]);
     let mut merged = Resolver { project, references: 0 }.load_project(&files, directory)?;
@@ -56,7 +55,7 @@ pub(super) fn resolve(project: &mut ProjectFiles) -> Result<Value, String> {
 }
 
 /// Returns the elements of a list. Any other value but null is a list of one.
-pub(super) fn one_or_more(value: &Value) -> &[Value] {
+pub(crate) fn one_or_more(value: &Value) -> &[Value] {
     match value {
         Value::Array(items) => items,
         Value::Null => &[],
@@ -65,7 +64,7 @@ pub(super) fn one_or_more(value: &Value) -> &[Value] {
 }
 
 /// Returns a string, a number or a Boolean as text.
-pub(super) fn scalar_text(value: &Value) -> Option<String> {
+pub fn scalar_text(value: &Value) -> Option<String> {
     match value {
         Value::String(text) => Some(text.clone()),
         Value::Number(_) | Value::Bool(_) => Some(value.to_string()),

@@ -7,7 +7,7 @@ const DECIMAL_EXPONENTS: std::ops::Range<i32> = -4..6;
 
 /// Returns the value of an unquoted scalar. Compose parses numbers and dates, and prints them
 /// again, so `VERSION: 1.10` sets a variable to `1.1`, and `UMASK: 022` to `18`.
-pub(super) fn resolve_plain_scalar(text: &str) -> Value {
+pub(crate) fn resolve_plain_scalar(text: &str) -> Value {
     match text {
         "" | "~" | "null" | "Null" | "NULL" => return Value::Null,
         "true" | "True" | "TRUE" => return true.into(),
@@ -68,7 +68,7 @@ fn reprint_date(text: &str) -> Option<String> {
 ///
 /// A library for shell syntax does not fit: here, a backslash escapes any character even in double
 /// quotes, `\n` is a newline, and the command ends at the first operator.
-pub(super) fn split_command(text: &str) -> Option<(Vec<String>, &str)> {
+pub(crate) fn split_command(text: &str) -> Option<(Vec<String>, &str)> {
     let mut words = Vec::new();
     let mut word: Option<String> = None;
     let mut closer = None;

@@ -7,7 +7,7 @@ use serde_json::Value;
 use squall_config::{Entry, Error};
 use squall_terminal::suggestions::{is_typo, nearest};
 
-use super::file::{array_items, object_fields};
+use crate::{array_items, object_fields};
 
 const SERVICE_KEYS: &str = "annotations attach blkio_config build cap_add cap_drop cgroup \
     cgroup_parent command configs container_name cpu_count cpu_percent cpu_period cpu_quota \
@@ -70,11 +70,11 @@ const SERVICE_RULES: &[(&str, Rule)] = &[
     ("hostname|image|restart|stop_signal|user|working_dir", Rule::Scalar),
 ];
 
-pub(super) fn check_file(file: &Entry) -> Result<(), Error> {
+pub(crate) fn check_file(file: &Entry) -> Result<(), Error> {
     FILE_RULES.iter().try_for_each(|(path, rule)| check_path(file, path, *rule))
 }
 
-pub(super) fn check_service(service: &Entry) -> Result<(), Error> {
+pub(crate) fn check_service(service: &Entry) -> Result<(), Error> {
     SERVICE_RULES.iter().try_for_each(|(path, rule)| check_path(service, path, *rule))
 }
 
@@ -122,7 +122,7 @@ fn check_keys(table: &Entry, known: &[&str]) -> Result<(), Error> {
 }
 
 /// Checks that the project declares everything that a merged service refers to.
-pub(super) fn check_references(service: &Value, project: &Value) -> Result<(), String> {
+pub fn check_references(service: &Value, project: &Value) -> Result<(), String> {
     let volumes = array_items(&service["volumes"]).filter(|it| it["type"] == "volume");
     let volumes = volumes.filter_map(|it| Some(("volumes", it["source"].as_str()?)));
     let networks = object_fields(&service["networks"]).filter(|(name, _)| *name != "default");

@@ -4,15 +4,15 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
-use super::file::{array_items, object_fields};
-use super::project_files::ProjectFiles;
-use super::resolve::scalar_text;
-use super::scalars::split_command;
-use super::simulated::warn_once;
-use super::variables::Variables;
+use crate::project_files::ProjectFiles;
+use crate::resolve::scalar_text;
+use crate::scalars::split_command;
+use crate::variables::Variables;
+use crate::warn_once;
+use crate::{array_items, object_fields};
 
 /// Adds the variables of a service's `env_file` to its `environment`, which takes precedence.
-pub(super) fn apply_env_files(service: &mut Value, files: &mut ProjectFiles) -> Result<(), String> {
+pub fn apply_env_files(service: &mut Value, files: &mut ProjectFiles) -> Result<(), String> {
     let mut entries: Vec<Value> = Vec::new();
     for entry in array_items(&service["env_file"].take()) {
         match entries.iter_mut().find(|it| it["path"] == entry["path"]) {
@@ -53,7 +53,7 @@ fn parse_raw_env_file(text: &str, outer: &Variables) -> Variables {
 }
 
 /// A service starts after those that it links to.
-pub(super) fn add_linked_dependencies(service: &mut Value) {
+pub(crate) fn add_linked_dependencies(service: &mut Value) {
     for link in Vec::from_iter(array_items(&service["links"]).filter_map(scalar_text)) {
         let dependency = &mut service["depends_on"][link.split(':').next().unwrap_or_default()];
         if dependency.is_null() {
@@ -62,7 +62,8 @@ pub(super) fn add_linked_dependencies(service: &mut Value) {
     }
 }
 
-pub(super) fn split_commands(name: &str, service: &mut Value) -> Result<(), String> {
+/// Splits a `command` or an `entrypoint` that is a string into its words.
+pub fn split_commands(name: &str, service: &mut Value) -> Result<(), String> {
     for key in ["command", "entrypoint"] {
         let Some(text) = scalar_text(&service[key]) else { continue };
         let unbalanced = || format!("{key} has an open quote, or an unquoted parenthesis");

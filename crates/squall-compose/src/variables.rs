@@ -5,16 +5,17 @@ use std::collections::BTreeMap;
 use serde_json::Value;
 use squall_config::Error;
 
-use super::simulated::warn_once;
+use crate::warn_once;
 
-pub(super) type Variables = BTreeMap<String, String>;
+/// Environment variables by name.
+pub type Variables = BTreeMap<String, String>;
 
 /// A value beyond one of these limits is rejected. The first is Linux's limit on a variable.
 const VALUE_BYTES_MAX: usize = 128 << 10;
 const NESTING_MAX: usize = 16;
 
 /// Interpolates all strings in a value, except those of extensions such as `x-squall`.
-pub(super) fn interpolate_all(value: &mut Value, variables: &Variables) -> Result<(), String> {
+pub(crate) fn interpolate_all(value: &mut Value, variables: &Variables) -> Result<(), String> {
     match value {
         Value::String(text) => *text = interpolate(text, variables)?,
         Value::Array(items) => {
@@ -30,7 +31,7 @@ pub(super) fn interpolate_all(value: &mut Value, variables: &Variables) -> Resul
     Ok(())
 }
 
-pub(super) fn interpolate(text: &str, variables: &Variables) -> Result<String, String> {
+pub(crate) fn interpolate(text: &str, variables: &Variables) -> Result<String, String> {
     let mut result = String::new();
     let mut rest = text;
     while let Some((before, after)) = rest.split_once('$') {
@@ -99,7 +100,7 @@ fn expand(expression: &str, variables: &Variables) -> Result<String, String> {
 }
 
 /// Adds the variables of a file to `own`. Its values can refer to `outer`, and else to `own`.
-pub(super) fn parse_env_file(
+pub(crate) fn parse_env_file(
     text: &str,
     outer: &Variables,
     own: &mut Variables,

@@ -7,12 +7,14 @@ use std::path::{Path, PathBuf};
 use squall_config::Entry;
 use squall_terminal::files::text_reader;
 
-use super::file::ComposeFile;
-use super::long_forms::absolute_path;
-use super::simulated::warn_once;
-use super::variables::{Variables, interpolate, parse_env_file};
+use crate::long_forms::absolute_path;
+use crate::variables::{Variables, interpolate, parse_env_file};
+use crate::warn_once;
 
-pub(super) const PROFILES_VARIABLE: &str = "COMPOSE_PROFILES";
+/// The files that Compose reads by default. It merges `NAME.override.yaml` into them.
+const DEFAULT_FILE_NAMES: [&str; 2] = ["compose", "docker-compose"];
+/// The variable that lists the enabled profiles.
+pub const PROFILES_VARIABLE: &str = "COMPOSE_PROFILES";
 const NAME_VARIABLE: &str = "COMPOSE_PROJECT_NAME";
 /// A larger file is rejected.
 const FILE_BYTES_MAX: u64 = 1 << 20;
@@ -24,21 +26,25 @@ const OVERRIDE_FILES: [&str; 4] = [
     "docker-compose.override.yaml",
 ];
 
-pub(super) struct ProjectFiles {
-    pub(super) name: String,
+/// The files and variables of a Compose project.
+#[derive(Debug)]
+pub struct ProjectFiles {
+    /// The name of the project.
+    pub name: String,
     /// The Compose files, in the order in which they are merged. There is at least one.
-    pub(super) files: Vec<PathBuf>,
+    pub files: Vec<PathBuf>,
     /// The environment, and the variables of `.env` that it does not set.
-    pub(super) variables: Variables,
+    pub variables: Variables,
     /// All files that have been read so far.
-    pub(super) sources: Vec<PathBuf>,
+    pub sources: Vec<PathBuf>,
 }
 
 impl ProjectFiles {
     /// Finds the project as `docker compose up` would in the directory of `path`.
-    pub(super) fn find(path: &Path, variables: Variables) -> Result<Self, String> {
+    pub fn find(path: &Path, variables: Variables) -> Result<Self, String> {
         let files = vec![path.to_owned()];
         let mut project = Self { name: String::new(), files, variables, sources: Vec::new() };
+
         // Compose reads `.env` twice, so that its own settings are visible in earlier lines too.
         let outer = project.variables.clone();
         project.add_default_variables(directory_of(path))?;
@@ -58,13 +64,14 @@ impl ProjectFiles {
         Ok(project)
     }
 
-    pub(super) fn profiles(&self) -> Vec<String> {
+    /// Returns the enabled profiles.
+    pub fn profiles(&self) -> Vec<String> {
         let names = self.setting(PROFILES_VARIABLE).into_iter().flat_map(|it| it.split(','));
         names.map(|it| it.trim().to_owned()).collect()
     }
 
     /// Reads a text file, and records it as a source.
-    pub(super) fn read(&mut self, path: &Path) -> Result<String, String> {
+    pub(crate) fn read(&mut self, path: &Path) -> Result<String, String> {
         if !self.sources.iter().any(|it| it == path) {
             self.sources.push(path.to_owned());
         }
@@ -86,7 +93,7 @@ impl ProjectFiles {
     }
 
     /// Adds the variables of an env file to `own`. In its values, those of `outer` take precedence.
-    pub(super) fn read_env_file(
+    pub(crate) fn read_env_file(
         &mut self,
         path: &Path,
         outer: &Variables,
@@ -102,7 +109,7 @@ impl ProjectFiles {
     }
 
     /// Adds the variables of env files that are not set yet.
-    pub(super) fn add_variables(&mut self, files: &[PathBuf]) -> Result<(), String> {
+    pub(crate) fn add_variables(&mut self, files: &[PathBuf]) -> Result<(), String> {
         let outer = self.variables.clone();
         let mut all = Variables::new();
         for file in files {
@@ -113,7 +120,7 @@ impl ProjectFiles {
         Ok(())
     }
 
-    pub(super) fn add_default_variables(&mut self, directory: &Path) -> Result<(), String> {
+    pub(crate) fn add_default_variables(&mut self, directory: &Path) -> Result<(), String> {
         let file = directory.join(".env");
         if file.is_file() { self.add_variables(&[file]) } else { Ok(()) }
     }
@@ -163,12 +170,13 @@ impl ProjectFiles {
     }
 }
 
-pub(super) fn directory_of(file: &Path) -> &Path {
+/// Returns the directory that contains a file.
+pub fn directory_of(file: &Path) -> &Path {
     file.parent().unwrap_or(file)
 }
 
 /// Returns a path as the user would type it.
-pub(super) fn display(path: &Path) -> std::path::Display<'_> {
+pub fn display(path: &Path) -> std::path::Display<'_> {
     path.strip_prefix(std::env::current_dir().unwrap_or_default()).unwrap_or(path).display()
 }
 
@@ -182,4 +190,12 @@ fn remove_punctuation(name: &str) -> String {
 
 fn normalize_name(name: &str) -> String {
     remove_punctuation(&name.to_lowercase()).trim_start_matches(['-', '_']).to_owned()
+}
+
+/// Returns the file that `docker compose up` would merge into the one at `path`, if it exists.
+#[must_use]
+pub fn find_override_file(path: &Path) -> Option<PathBuf> {
+    let stem = path.file_stem()?.to_str().filter(|stem| DEFAULT_FILE_NAMES.contains(stem))?;
+    let named = |extension| path.with_file_name(format!("{stem}.override.{extension}"));
+    ["yaml", "yml"].into_iter().map(named).find(|file| file.is_file())
 }

@@ -4,22 +4,22 @@ use std::path::{Component, Path, PathBuf};
 
 use serde_json::{Map, Value, json};
 
-use super::document::{LIST_MARKER, remove_empty_settings};
-use super::file::{array_items, object_fields};
-use super::project_files::ProjectFiles;
-use super::resolve::{one_or_more, scalar_text};
+use crate::document::{LIST_MARKER, remove_empty_settings};
+use crate::project_files::ProjectFiles;
+use crate::resolve::{one_or_more, scalar_text};
+use crate::{array_items, object_fields};
 
 /// Clients cannot use the later ports of a longer range.
 const RANGE_PORTS_MAX: usize = 256;
 
-pub(super) struct Normalizer<'a> {
-    pub(super) project: &'a ProjectFiles,
+pub(crate) struct Normalizer<'a> {
+    pub(crate) project: &'a ProjectFiles,
     /// The directory to which paths are relative.
-    pub(super) directory: &'a Path,
+    pub(crate) directory: &'a Path,
 }
 
 impl Normalizer<'_> {
-    pub(super) fn normalize(&self, service: &mut Map<String, Value>) {
+    pub(crate) fn normalize(&self, service: &mut Map<String, Value>) {
         remove_empty_settings(service);
 
         for (key, value) in service {
@@ -92,7 +92,7 @@ impl Normalizer<'_> {
     }
 
     /// Returns the absolute form of a path.
-    pub(super) fn locate(&self, path: &Value) -> PathBuf {
+    pub(crate) fn locate(&self, path: &Value) -> PathBuf {
         let path = Path::new(path.as_str().unwrap_or_default());
         absolute_path(&match path.strip_prefix("~").ok().zip(self.project.variables.get("HOME")) {
             Some((rest, home)) => Path::new(home).join(rest),
@@ -100,7 +100,7 @@ impl Normalizer<'_> {
         })
     }
 
-    pub(super) fn locate_as_json(&self, path: &Value) -> Value {
+    pub(crate) fn locate_as_json(&self, path: &Value) -> Value {
         self.locate(path).to_string_lossy().into()
     }
 }
@@ -110,7 +110,7 @@ fn is_url(context: &Value) -> bool {
 }
 
 /// Removes each `..` without following links, as Compose does.
-pub(super) fn absolute_path(path: &Path) -> PathBuf {
+pub(crate) fn absolute_path(path: &Path) -> PathBuf {
     let mut absolute = PathBuf::new();
     for component in path.components() {
         match component {
@@ -134,7 +134,7 @@ fn expand_port_range(port: &Value) -> Option<Vec<Value>> {
 }
 
 /// Converts the numbers and Booleans that interpolation has left as strings.
-pub(super) fn restore_types(settings: &mut Value) -> Result<(), String> {
+pub(crate) fn restore_types(settings: &mut Value) -> Result<(), String> {
     for item in settings.as_array_mut().into_iter().flatten() {
         restore_types(item)?;
     }

@@ -3,20 +3,20 @@
 use serde_json::{Map, Value};
 use squall_config::Entry;
 
-use super::scalars::resolve_plain_scalar;
-use super::simulated::warn_once;
+use crate::scalars::resolve_plain_scalar;
+use crate::warn_once;
 
 /// The keys whose values replace those of an earlier file, instead of extending them.
 const REPLACED_LISTS: [&str; 3] = ["command", "entrypoint", "test"];
-pub(super) const VARIABLE_TABLES: [&str; 2] = ["/environment", "/build/args"];
+pub(crate) const VARIABLE_TABLES: [&str; 2] = ["/environment", "/build/args"];
 /// Marks a table of variables that Compose holds as a list: one that was written as such, or that
 /// results from a merge. No variable can have this name.
-pub(super) const LIST_MARKER: &str = "=";
+pub(crate) const LIST_MARKER: &str = "=";
 const RESET_TAG: &str = "!reset";
 const OVERRIDE_TAG: &str = "!override";
 
 /// Converts an entry, without its parts that are tagged `!reset`.
-pub(super) fn to_value(entry: &Entry) -> Value {
+pub(crate) fn to_value(entry: &Entry) -> Value {
     let is_kept = |it: &&Entry| it.tag() != Some(RESET_TAG);
     if let Ok(table) = entry.table() {
         return table.iter().filter(is_kept).map(|it| (it.key.clone(), to_value(it))).collect();
@@ -35,7 +35,7 @@ pub(super) fn to_value(entry: &Entry) -> Value {
 }
 
 /// Removes the parts of `base` that `entry` tags with `!reset` or `!override`.
-pub(super) fn apply_tags(base: &mut Value, entry: &Entry) {
+pub(crate) fn apply_tags(base: &mut Value, entry: &Entry) {
     let Some(base) = base.as_object_mut() else { return };
     for field in entry.table().unwrap_or_default() {
         if matches!(field.tag(), Some(RESET_TAG | OVERRIDE_TAG)) {
@@ -52,14 +52,14 @@ pub(super) fn apply_tags(base: &mut Value, entry: &Entry) {
 }
 
 /// Merges the services and all other sections of two projects.
-pub(super) fn merge_projects(base: &mut Value, mut other: Value) {
+pub(crate) fn merge_projects(base: &mut Value, mut other: Value) {
     for (name, service) in fields_mut(&mut other, "services") {
         mark_merged_variables(&base["services"][name], service);
     }
     merge(base, other);
 }
 
-pub(super) fn merge_services(base: &mut Value, mut other: Value) {
+pub(crate) fn merge_services(base: &mut Value, mut other: Value) {
     mark_merged_variables(base, &mut other);
     merge(base, other);
 }
@@ -94,7 +94,7 @@ fn merge_tables(base: &mut Map<String, Value>, other: Map<String, Value>) {
 }
 
 /// Removes the settings that have no value, and thus leave those of an earlier file in place.
-pub(super) fn remove_empty_settings(settings: &mut Map<String, Value>) {
+pub(crate) fn remove_empty_settings(settings: &mut Map<String, Value>) {
     settings.retain(|key, value| !value.is_null() || REPLACED_LISTS.contains(&key.as_str()));
     for key in ["build", "deploy", "healthcheck"] {
         if let Some(Value::Object(inner)) = settings.get_mut(key) {
@@ -103,7 +103,7 @@ pub(super) fn remove_empty_settings(settings: &mut Map<String, Value>) {
     }
 }
 
-pub(super) fn fields_mut<'v>(
+pub(crate) fn fields_mut<'v>(
     value: &'v mut Value,
     key: &str,
 ) -> impl Iterator<Item = (&'v String, &'v mut Value)> {
