@@ -161,7 +161,7 @@ impl Broadcast {
     ///
     /// # Errors
     /// If the arguments are anything other than `--without` and one of the node's rules.
-    pub fn for_g_set(args: &[String]) -> Result<Self, String> {
+    pub(crate) fn for_g_set(args: &[String]) -> Result<Self, String> {
         Ok(Self { key: "value", ..Self::new(args)? })
     }
 

@@ -64,7 +64,7 @@ impl Clocks {
     ///
     /// # Errors
     /// See [`Clocks::new`].
-    pub fn with_vector_clock(args: &[String]) -> Result<Self, String> {
+    pub(crate) fn with_vector_clock(args: &[String]) -> Result<Self, String> {
         let rules = Rules::parse(args, VECTOR_RULES)?;
         Ok(Self { rules, has_vectors: true, clock: Clock::new(), events: Vec::new() })
     }

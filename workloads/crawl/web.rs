@@ -14,7 +14,7 @@ pub const PAGES: usize = 160;
 /// The URL at which a crawl starts.
 pub const START: &str = "http://alpha.test/";
 /// The path of each host's rules.
-pub const ROBOTS: &str = "/robots.txt";
+pub(crate) const ROBOTS: &str = "/robots.txt";
 
 /// Each host, and the `Crawl-delay` in its `robots.txt` in milliseconds, if it has that file.
 const HOSTS: [(&str, Option<u64>); 4] = [
@@ -214,7 +214,7 @@ impl Web {
 
 /// Returns the host and the path of a normalized URL.
 #[must_use]
-pub fn split_url(url: &str) -> (&str, &str) {
+pub(crate) fn split_url(url: &str) -> (&str, &str) {
     let rest = url.trim_start_matches("http://");
     rest.split_at(rest.find('/').unwrap_or(rest.len()))
 }

@@ -174,7 +174,7 @@ impl Replica {
 
     /// Returns the value and tag of a key.
     #[must_use]
-    pub fn response_for_read(&self, key: &str) -> Message {
+    pub(crate) fn response_for_read(&self, key: &str) -> Message {
         let held = self.values.get(key).cloned();
         let (tag, value) = held.unwrap_or_else(|| (Tag::default(), "null".to_owned()));
         Message::Held { tag, value }
@@ -187,7 +187,7 @@ impl Replica {
     }
 
     /// Stores a value if it is newer than the current one.
-    pub fn store_if_newer(&mut self, key: String, tag: Tag, value: String) {
+    pub(crate) fn store_if_newer(&mut self, key: String, tag: Tag, value: String) {
         if self.is_newer(&key, tag) {
             self.values.insert(key, (tag, value));
         }
@@ -207,7 +207,7 @@ impl Replica {
     /// Returns whether any response has a different tag, which means that a write is in progress or
     /// was interrupted.
     #[must_use]
-    pub fn has_incomplete_write(tag: Tag, answers: &[(ActorId, Message)]) -> bool {
+    pub(crate) fn has_incomplete_write(tag: Tag, answers: &[(ActorId, Message)]) -> bool {
         answers
             .iter()
             .any(|(_, answer)| matches!(answer, Message::Held { tag: t, .. } if *t != tag))
@@ -220,7 +220,7 @@ impl Replica {
     }
 
     /// Returns a unique tag that is greater than `latest`.
-    pub fn next_tag(&mut self, latest: Tag, me: ActorId, incarnation: u32) -> Tag {
+    pub(crate) fn next_tag(&mut self, latest: Tag, me: ActorId, incarnation: u32) -> Tag {
         self.issued = self.issued.max(latest.0) + 1;
         Tag(self.issued, me.0, incarnation)
     }
@@ -280,7 +280,7 @@ pub enum ClientOperation {
 }
 
 /// The coverage goal for reads: a read encounters a write that has not reached every replica.
-pub const HALF_DONE: &str = "a read met a write that was not everywhere";
+pub(crate) const HALF_DONE: &str = "a read met a write that was not everywhere";
 
 /// The retry policy for a round. It retries four times in the first second, the client timeout on a
 /// fast network, and then backs off. The node cannot know the link latency, and late responses

@@ -37,10 +37,7 @@ use squall_node::{Refusal, code};
 pub use self::http::escape::escape_for_url;
 pub use self::http::get as http_get;
 pub use self::http::html::{Field, Page};
-pub use self::http::mapping::{
-    configure as configure_mapping, configure_for_operations as configure_mapping_for_operations,
-    configure_with_browser as configure_mapping_with_browser,
-};
+pub use self::http::mapping::configure as configure_mapping;
 
 /// The name of the field and of the placeholder that stay the same when a request is retried.
 pub const REQUEST_ID: &str = "request_id";

@@ -8,7 +8,7 @@ mod relocate;
 mod shims;
 
 use std::fs;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub(crate) use self::previous::{has_hash, has_plan_changed};
 pub(crate) use self::relocate::{find_copied_directory, repository_root, visit_paths};
 use squall_workbench::{
     CheckedRun, Difference, MinimizeError, MinimizeOptions, RunVerdict, SavedRunDir, Store,
-    check_run, check_saved_run, hunt, register_inputs, restore_secrets, run_with_trace, shim,
+    check_run, hunt, register_inputs, restore_secrets, run_with_trace,
 };
 
 use crate::cli::ReplayArgs;
@@ -43,9 +43,7 @@ use crate::test::{
     report, run_dir_name, run_in_virtual_time,
 };
 use squall_terminal::exit::{DATA, Failure, INTERRUPTED};
-use squall_terminal::out::{
-    Painter, escape_for_display, print_stderr, print_stdout, write_paragraph,
-};
+use squall_terminal::out::{Painter, escape_for_display, print_stderr, print_stdout};
 use squall_terminal::secrets::{Masker, MissingSecrets};
 use squall_terminal::stop;
 

@@ -22,7 +22,7 @@ use crate::problem::ParseError;
 use crate::value::Value;
 
 /// Maximum nesting depth of arrays and objects.
-pub const JSON_DEPTH_MAX: usize = 128;
+pub(crate) const JSON_DEPTH_MAX: usize = 128;
 
 impl Value {
     /// Parses a single JSON value, which may be surrounded by whitespace.

@@ -53,7 +53,7 @@ pub struct ParsedHistory {
 /// Returns whether the first line of `text` is a JSON object, possibly truncated. An object without
 /// a `type` also matches, so that the parser can report the missing field.
 #[must_use]
-pub fn matches_format(text: &[u8]) -> bool {
+pub(crate) fn matches_format(text: &[u8]) -> bool {
     let text = skip_comments(text);
     let line = text.split(|&b| b == b'\n').next().unwrap_or_default();
     let has_type = || line.windows(6).any(|window| window == b"\"type\"");

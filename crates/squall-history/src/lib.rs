@@ -68,14 +68,13 @@ mod merge;
 mod display;
 
 pub use display::{escape_for_display, format_thousands, strip_colors, wrap_text};
-pub use edn::{EDN_DEPTH_MAX, EdnReader};
+pub use edn::EdnReader;
 pub use event::{Event, Header, History, Kind, Name, Process, keywordize_error, shorten, to_name};
 pub use fields::{
-    FailureField, LoggedOutcome, downgrade_ok_on_error, indicates_error, is_known_field,
-    keyed_by_any_field, keyed_by_common_field, leftover_result_field, normalize_name,
-    returns_argument_and_result,
+    FailureField, LoggedOutcome, downgrade_ok_on_error, is_known_field, keyed_by_any_field,
+    keyed_by_common_field, leftover_result_field, normalize_name, returns_argument_and_result,
 };
-pub use json::{JSON_DEPTH_MAX, JsonReader};
+pub use json::JsonReader;
 pub use lines::SourceMap;
 pub use merge::merge;
 pub use number::{Number, ParsedNumber};

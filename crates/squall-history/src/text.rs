@@ -14,7 +14,7 @@ use crate::value::Value;
 
 /// Returns whether the second word of the first line is an event type.
 #[must_use]
-pub fn matches_format(text: &[u8]) -> bool {
+pub(crate) fn matches_format(text: &[u8]) -> bool {
     let first =
         raw_lines(skip_comments(text)).next().and_then(|line| std::str::from_utf8(line.text).ok());
     first.is_some_and(event_text::looks_like_event)

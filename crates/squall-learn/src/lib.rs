@@ -89,11 +89,6 @@ pub fn lesson_names() -> impl Iterator<Item = (String, String)> {
     list_titles(course::Lesson::label)
 }
 
-/// Returns the number that selects each lesson and session, such as `7`, with its title.
-pub fn lesson_titles() -> impl Iterator<Item = (String, String)> {
-    list_titles(course::Lesson::stored_id)
-}
-
 fn list_titles(name_of: fn(&course::Lesson) -> String) -> impl Iterator<Item = (String, String)> {
     let all = course::lessons().chain(course::sessions());
     let next = (NEXT.to_owned(), "The next lesson on your path".to_owned());

@@ -92,8 +92,7 @@ mod status;
 
 pub use message::{Message, RebalanceAction, describe};
 pub use node::{
-    ForwardId, OUT_OF_MEMORY, Options, ReplicaTimer, Replicated, SHUFFLES, TOPICS_MAX, WAIT_MAX,
-    WAITS_MAX, is_disk_full,
+    ForwardId, OUT_OF_MEMORY, Options, ReplicaTimer, Replicated, WAIT_MAX, WAITS_MAX, is_disk_full,
 };
 pub use record::{Departure, ForwardedRequest};
 pub use service::{Priority, Service, StateOperation, needs_upgrade};

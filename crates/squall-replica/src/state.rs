@@ -402,7 +402,7 @@ impl<'p> SnapshotSource<'p> {
     }
 
     /// Returns whether all bytes have been read.
-    pub fn is_at_end(&mut self) -> bool {
+    pub(crate) fn is_at_end(&mut self) -> bool {
         while self.offset == self.chunk.len() {
             match (self.next)() {
                 Some(piece) => (self.chunk, self.offset) = (piece, 0),

@@ -83,7 +83,6 @@ pub use self::file::{ClusterFile, Overrides};
 use self::host::{Mailbox, Network, ServerHost};
 pub use self::inspection::CommandOutput;
 use self::lockstep::Pacer;
-pub use self::logs::MARKER_PREFIX;
 use self::runtime::{Launch, Observations, RuntimeCommand, RuntimeConfig, StartupInfo};
 use self::simulated::RemoteClock;
 pub use self::simulated::SimulatedServers;
@@ -96,7 +95,7 @@ pub use squall_machines::{
 
 /// The start of each line of an error that names a feature which a server was refused.
 #[doc(hidden)]
-pub const MISSING_FEATURE: &str = "simulated machines lack";
+pub(crate) const MISSING_FEATURE: &str = "simulated machines lack";
 
 /// Running servers. Dropping this value stops them and removes their data.
 #[derive(Debug)]
@@ -270,7 +269,7 @@ impl Servers {
     ///
     /// # Errors
     /// Fails if a program did something that cannot be simulated. The report then means nothing.
-    pub fn finish_simulation(
+    pub(crate) fn finish_simulation(
         mut self,
         report: &mut Report,
         format: impl FnOnce(&Report) -> String,

@@ -21,7 +21,7 @@ use crate::runtime::actor_id;
 use crate::sessions::Connector;
 
 /// The start of the lines that squall adds to a log.
-pub const MARKER_PREFIX: &str = "--- squall";
+pub(crate) const MARKER_PREFIX: &str = "--- squall";
 /// The number of lines, and at most bytes, shown from the end of a log.
 const TAIL_LINES: usize = 10;
 const TAIL_BYTES: u64 = 8 << 10;

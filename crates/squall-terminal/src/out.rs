@@ -7,9 +7,7 @@ use squall_history::wrap_text;
 pub use squall_history::{escape_for_display, format_thousands};
 
 use crate::exit::Failure;
-pub use crate::pager::{
-    print_paged, print_paged_prose, print_report, print_report_in_parts, print_slow_report,
-};
+pub use crate::pager::{print_paged, print_paged_prose, print_report, print_report_in_parts};
 use crate::secrets::mask_for_terminal;
 use crate::wrap::fit_to_terminal;
 

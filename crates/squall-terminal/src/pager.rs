@@ -31,11 +31,6 @@ pub fn print_report(text: &str) -> Result<(), Failure> {
     print_report_in_parts(None, &|| (text.to_owned(), String::new()))
 }
 
-/// Like [`print_report`], for a report that takes a while. Its headline appears at once.
-pub fn print_slow_report(headline: &str, format: &dyn Fn() -> String) -> Result<(), Failure> {
-    print_report_in_parts(Some(headline), &|| (format(), String::new()))
-}
-
 /// Like [`print_report`], but `format` returns the report's body and its ending, which stays below
 /// the repeated finding. If the body's `headline` is given, it appears before `format` is called.
 pub fn print_report_in_parts(

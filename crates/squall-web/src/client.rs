@@ -62,13 +62,6 @@ impl Client {
         Self { runtime: None, connection: None, members, current_member: 0, headers: Vec::new() }
     }
 
-    /// Adds headers to every request.
-    #[must_use]
-    pub fn with_headers(mut self, headers: Vec<(String, String)>) -> Self {
-        self.headers = headers;
-        self
-    }
-
     /// Returns the members' URLs.
     #[must_use]
     pub fn members(&self) -> &[String] {

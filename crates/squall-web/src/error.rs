@@ -35,7 +35,7 @@ impl Error {
 
     /// A handler for [`axum::Router::method_not_allowed_fallback`].
     #[allow(clippy::unused_async, reason = "handlers are async")]
-    pub async fn method_not_allowed(method: Method) -> Self {
+    pub(crate) async fn method_not_allowed(method: Method) -> Self {
         let text = format!("Method {method} is not allowed here");
         Self::new(StatusCode::METHOD_NOT_ALLOWED, &text)
     }

@@ -112,22 +112,6 @@ impl LineError {
             },
         }
     }
-
-    /// Returns the envelope key that an unknown key was probably meant to be.
-    #[must_use]
-    pub fn suggested_key(&self) -> Option<&'static str> {
-        match &self.fault {
-            LineErrorKind::UnknownKey(key) => closest_key(key),
-            LineErrorKind::Empty
-            | LineErrorKind::NotUtf8
-            | LineErrorKind::NotJson(_)
-            | LineErrorKind::Piece
-            | LineErrorKind::TooDeep
-            | LineErrorKind::NotObject(_)
-            | LineErrorKind::Missing(_)
-            | LineErrorKind::WrongKind { .. } => None,
-        }
-    }
 }
 
 impl fmt::Display for LineError {

@@ -51,9 +51,7 @@ pub use run::errors::ERRORS;
 pub use run::history::format_client_history;
 pub use run::launchers::SharedLaunchers;
 pub use run::power::{ProgramDisk, set_disk_factory};
-pub use run::programs::{
-    ProcessEnvironment, build_processes, build_with_input_logs, process_spec, timer_service_env_var,
-};
+pub use run::programs::{ProcessEnvironment, build_with_input_logs, process_spec};
 #[doc(hidden)]
 pub use run::recorded::{ListenerFactory, recorded_process_spec, run_recorded};
 pub use run::sandbox::set_guard_factory;
@@ -67,13 +65,12 @@ pub use saved::manifest;
 #[doc(hidden)]
 pub use saved::secrets::{plan_without_secrets, register_inputs, restore_secrets};
 pub use saved::sequence::{
-    explain_run, explain_servers, mark_needed_messages, proof_of, summarize_trace,
-    write_event_sequence, write_steps,
+    explain_run, explain_servers, mark_needed_messages, proof_of, write_event_sequence, write_steps,
 };
 pub use saved::store::{SavedRunDir, Store, StoreError, write_results};
 pub use search::minimize::{
     MinimizeError, MinimizeOptions, MinimizedFault, MinimizedPlan, OperationCounts, Scope,
-    minimize, minimize_list, needed_faults,
+    minimize, needed_faults,
 };
 pub use search::needed_messages::without_messages;
 pub use search::pool::{Job, WorkerPool};

@@ -14,7 +14,7 @@ use crate::journal::NameFragment;
 pub struct Symbol(u32);
 
 /// Maximum number of distinct message names in a run. Any further names are replaced by `other`.
-pub const SYMBOLS_MAX: usize = 10_000;
+pub(crate) const SYMBOLS_MAX: usize = 10_000;
 
 /// A message in the network. The body holds the exact wire bytes; the id fields are parsed copies.
 #[derive(Clone, Debug)]

@@ -39,7 +39,7 @@ pub struct Hold {
 impl Hold {
     /// Returns the hold of a `stall` that names a call.
     #[must_use]
-    pub fn from_event(event: &EventPlan) -> Option<Self> {
+    pub(crate) fn from_event(event: &EventPlan) -> Option<Self> {
         if event.kind != FaultKind::Stall {
             return None;
         }

@@ -82,7 +82,7 @@ mod twins;
 
 pub use clock::LoopWaker;
 pub use edit::{Edit, MessageDelay, MessageSelector, TimedMessageRef};
-pub use envelope::{Envelope, SYMBOLS_MAX, Symbol};
+pub use envelope::{Envelope, Symbol};
 pub use host::interruption::{Interruption, WriteFaults};
 pub use host::platform::*;
 pub use host::{

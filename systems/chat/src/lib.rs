@@ -41,7 +41,5 @@ pub use messages::{ChatResponse, Command, Message, NewMessage, Query, RoomPage};
 pub use names::GUEST_MS;
 pub use rules::{Known, RULES, Rule};
 pub use service::launcher;
-pub use state::{
-    Chat, EDITION, HISTORY_MAX, LISTED_MAX, PEOPLE_MAX, ROOMS_MAX, SERVERS_TOPIC, SILENT_MS,
-    room_topic,
-};
+pub use state::{Chat, EDITION, HISTORY_MAX, LISTED_MAX, ROOMS_MAX, SILENT_MS};
+pub(crate) use state::{PEOPLE_MAX, SERVERS_TOPIC, room_topic};

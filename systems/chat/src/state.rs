@@ -27,7 +27,7 @@ const NAMES_SHOWN: usize = 5;
 /// Number of characters shown of each client name.
 const NAME_CHARS_SHOWN: usize = 20;
 /// Maximum number of user names in one response.
-pub const PEOPLE_MAX: usize = 500;
+pub(crate) const PEOPLE_MAX: usize = 500;
 /// Heartbeat timeout, after which a member and its clients are considered offline.
 pub const SILENT_MS: u64 = 15_000;
 /// Maximum number of rooms. At this limit, unoccupied rooms are evicted: first those with the
@@ -87,12 +87,12 @@ struct Server {
 
 /// Returns the topic that a room's subscribers wait on.
 #[must_use]
-pub const fn room_topic(room: &str) -> u64 {
+pub(crate) const fn room_topic(room: &str) -> u64 {
     hash_text(room)
 }
 
 /// The topic that signals changes to the members' addresses.
-pub const SERVERS_TOPIC: u64 = hash_text("servers of a chat");
+pub(crate) const SERVERS_TOPIC: u64 = hash_text("servers of a chat");
 
 fn refusal(code: u64, text: &str) -> Refusal {
     Refusal { code, text: text.to_owned() }

@@ -51,8 +51,8 @@ pub use command::{
 };
 pub use node::{launcher, node};
 pub use reason::Reason;
+pub(crate) use state::kind_topic;
 pub use state::{
-    COMPLETED_BYTES_MAX, COMPLETED_MAX, IDLE_TUBES_MAX, KEYS_MAX, KEYS_MS, KICKED_MAX, Known,
-    LISTED_MAX, Queue, RULES, Rule, SEARCHED_MAX, SOON_MS, TICKED_MAX, job_topic, kind_topic,
-    tube_topic,
+    KEYS_MAX, KEYS_MS, KICKED_MAX, Known, LISTED_MAX, Queue, RULES, Rule, SEARCHED_MAX, TICKED_MAX,
+    job_topic, tube_topic,
 };

@@ -31,7 +31,7 @@ pub struct Http {
 ///
 /// # Errors
 /// Returns [`ServeError`] if the member fails to start or stops because of an error.
-pub fn serve_with(
+pub(crate) fn serve_with(
     options: Options,
     limits: Option<beanstalk::Limits>,
     http: Http,

@@ -355,7 +355,7 @@ pub fn prohibited_anomalies(models: &[Model]) -> BTreeSet<&'static str> {
 /// Returns whether the model, or a weaker one, forbids any known anomaly. Models without rules,
 /// such as *causal*, cannot be checked directly.
 #[must_use]
-pub fn has_rules(model: Model) -> bool {
+pub(crate) fn has_rules(model: Model) -> bool {
     !prohibited_anomalies(&[model]).is_empty()
 }
 

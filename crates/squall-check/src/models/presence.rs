@@ -27,9 +27,9 @@ use crate::engines::dependencies::{DataFlow, DependencyOptions};
 use crate::models::clocks::format_name;
 
 /// Time after a heartbeat during which the user must be listed as online.
-pub const ONLINE_NS: u64 = 4_000_000_000;
+pub(crate) const ONLINE_NS: u64 = 4_000_000_000;
 /// Time without a heartbeat after which the user must no longer be listed.
-pub const OFFLINE_NS: u64 = 8_000_000_000;
+pub(crate) const OFFLINE_NS: u64 = 8_000_000_000;
 /// Time after which a request that got no response is assumed to be lost rather than delayed.
 const LOST_AFTER_NS: u64 = 30_000_000_000;
 

@@ -171,30 +171,11 @@ impl Protocol for Mapping {
     }
 }
 
-/// Reads the mapping for a workload.
-///
-/// # Errors
-/// Fails if the mapping is invalid, or would not give the checker what it needs.
-pub fn configure(table: &Entry, workload: &str) -> Result<Box<dyn Protocol>, Error> {
-    configure_with_browser(table, None, workload, &[])
-}
-
-/// Reads the mapping for the operations that a cluster file defines.
-///
-/// # Errors
-/// Fails if the mapping is invalid, or lacks an operation, an argument or a result that is used.
-pub fn configure_for_operations(
-    table: &Entry,
-    operations: &[OperationSpec],
-) -> Result<Box<dyn Protocol>, Error> {
-    configure_operations(table, None, operations)
-}
-
 /// Reads a mapping and its `browser` table. Any `operations` replace the workload.
 ///
 /// # Errors
 /// Fails if one of the tables is invalid.
-pub fn configure_with_browser(
+pub fn configure(
     table: &Entry,
     browser: Option<&Entry>,
     workload: &str,

@@ -12,7 +12,9 @@ pub(crate) static QUEUE: Client = Client {
     port: 3000,
     workloads: &["queue"],
     options: &[],
-    configure: |_| configure_mapping(&Entry::from_toml(include_str!("queue.toml"))?, "queue"),
+    configure: |_| {
+        configure_mapping(&Entry::from_toml(include_str!("queue.toml"))?, None, "queue", &[])
+    },
 };
 
 pub(crate) static CHAT: Client = Client {
@@ -20,7 +22,9 @@ pub(crate) static CHAT: Client = Client {
     port: 8081,
     workloads: &["chat"],
     options: &[],
-    configure: |_| configure_mapping(&Entry::from_toml(include_str!("chat.toml"))?, "chat"),
+    configure: |_| {
+        configure_mapping(&Entry::from_toml(include_str!("chat.toml"))?, None, "chat", &[])
+    },
 };
 
 pub(crate) static RAFT_KV: Client = Client {

@@ -14,7 +14,7 @@ mod session;
 
 pub use self::backup::{
     BackupInput, BackupOutput, Provenance, SnapshotSummary, is_snapshot, restore, restore_from,
-    save, save_stopped, save_survivors, save_survivors_to, save_to, verify,
+    save, save_survivors_to, save_to, verify,
 };
 pub(crate) use self::backup::{check_restore_is_complete, is_marked};
 pub(crate) use self::membership::join_cluster;

@@ -1,6 +1,6 @@
 //! The first part of a report: a run's failure, and the delays and variations behind it.
 
-use squall_servers::command::{Delay, StepKind};
+use squall_servers::command::Delay;
 use squall_terminal::out::{Painter, escape_for_display, pluralize};
 use squall_workbench::command_hunt::TestRun;
 

@@ -93,7 +93,7 @@ impl Runner {
             command.environment = plan.apply_environment();
             command.environment.reports_files = true;
             let compiled = compile::compile(&mut command, files.path())?;
-            python::mount_hooks(&mut command, files.path())?;
+            super::python::mount_hooks(&mut command, files.path())?;
 
             // A runner that searches for tests must not see the saved runs, which change.
             let store = store.canonicalize()?;

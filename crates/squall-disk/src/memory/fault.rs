@@ -38,7 +38,7 @@ pub enum DiskFault {
 impl DiskFault {
     /// Returns whether this fault corrupts durable data.
     #[must_use]
-    pub const fn is_corruption(self) -> bool {
+    pub(crate) const fn is_corruption(self) -> bool {
         matches!(self, Self::Unreadable | Self::Rotten | Self::Misdirected | Self::Headless)
     }
 }

@@ -6,5 +6,5 @@ mod read;
 mod write;
 
 pub(crate) use literals::{is_tag_entry, parse_unix_nanos};
-pub use read::{EDN_DEPTH_MAX, EdnReader};
+pub use read::EdnReader;
 pub(crate) use write::{is_keyword_name, write_name};

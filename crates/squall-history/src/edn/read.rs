@@ -11,7 +11,7 @@ use crate::problem::ParseError;
 use crate::value::Value;
 
 /// Maximum nesting depth of collections, tags and discards.
-pub const EDN_DEPTH_MAX: usize = 64;
+pub(crate) const EDN_DEPTH_MAX: usize = 64;
 /// Maximum size of a single form.
 const FORM_BYTES_MAX: usize = 64 << 20;
 
@@ -92,7 +92,7 @@ impl<'a> EdnReader<'a> {
     }
 
     /// Consumes a `[` or `(` if one is next, so that the sequence's forms can be read one by one.
-    pub fn enter_sequence(&mut self) -> bool {
+    pub(crate) fn enter_sequence(&mut self) -> bool {
         self.skip_space();
         let found = matches!(self.bytes.get(self.position), Some(b'[' | b'('));
         self.position += usize::from(found);
@@ -103,7 +103,7 @@ impl<'a> EdnReader<'a> {
     ///
     /// # Errors
     /// Fails if a discarded form before the bracket is invalid.
-    pub fn leave_sequence(&mut self) -> Result<bool, ParseError> {
+    pub(crate) fn leave_sequence(&mut self) -> Result<bool, ParseError> {
         loop {
             self.skip_space();
             match self.bytes.get(self.position) {

@@ -20,7 +20,7 @@ impl Value {
     }
 
     /// Appends the output of [`Value::to_edn`] to `out`.
-    pub fn write_edn(&self, out: &mut String) {
+    pub(crate) fn write_edn(&self, out: &mut String) {
         match self {
             Self::Nil => out.push_str("nil"),
             Self::Bool(bool) => push_display(out, bool),

@@ -24,9 +24,7 @@ mod transactions;
 use squall_collections::SortedMap;
 
 pub use keys::{keyed_by_any_field, keyed_by_common_field};
-pub use outcomes::{
-    FailureField, LoggedOutcome, downgrade_ok_on_error, indicates_error, normalize_name,
-};
+pub use outcomes::{FailureField, LoggedOutcome, downgrade_ok_on_error, normalize_name};
 pub use results::{is_known_field, leftover_result_field, returns_argument_and_result};
 
 use crate::event::{Event, Kind, Name, Process};

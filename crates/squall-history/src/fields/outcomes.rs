@@ -241,7 +241,7 @@ pub(super) fn matches_name(field: &str, names: &[&str]) -> bool {
 /// Returns whether the value of an error field is an actual error. Many programs always write the
 /// field, and use `""`, `0` or `[]` on success.
 #[must_use]
-pub fn indicates_error(value: &Value) -> bool {
+pub(crate) fn indicates_error(value: &Value) -> bool {
     // Go prints `<nil>`, and Python `None`.
     const NULL_SPELLINGS: [&str; 9] =
         ["", "none", "null", "nil", "undefined", "noerror", "ok", "success", "false"];
@@ -269,7 +269,7 @@ impl LoggedOutcome {
 
     /// Interprets a status such as `200`, `"DEADLINE_EXCEEDED"` or `"500 Internal Server Error"`.
     #[must_use]
-    pub fn from_status(status: &Value) -> Option<Self> {
+    pub(crate) fn from_status(status: &Value) -> Option<Self> {
         let text = status.as_text().unwrap_or_default();
         let number = text.split_ascii_whitespace().next().and_then(|first| first.parse().ok());
         match status.as_int().or(number) {

@@ -22,7 +22,7 @@ use crate::value::Value;
 
 /// Returns whether `text` appears to be in this format.
 #[must_use]
-pub fn matches_format(text: &[u8]) -> bool {
+pub(crate) fn matches_format(text: &[u8]) -> bool {
     let first = raw_lines(skip_comments(text)).next().map(|line| line.text.trim_ascii());
     first.is_some_and(|line| {
         consists_of(line, b'=') || consists_of(line, b'-') || parse_op(line).is_ok()

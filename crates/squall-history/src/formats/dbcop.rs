@@ -18,7 +18,7 @@ use crate::value::Value;
 
 /// Returns whether `text` appears to be in this format.
 #[must_use]
-pub fn matches_format(text: &[u8]) -> bool {
+pub(crate) fn matches_format(text: &[u8]) -> bool {
     let text = skip_comments(text);
     if let Some(rest) = text.strip_prefix(b"[") {
         return rest.trim_ascii_start().starts_with(b"[");

@@ -17,7 +17,7 @@ use crate::problem::{ParseError, Problem, ProblemCode};
 
 /// Returns whether `text` starts with a map, a sequence or a tag, after any comments.
 #[must_use]
-pub fn matches_format(text: &[u8]) -> bool {
+pub(crate) fn matches_format(text: &[u8]) -> bool {
     let mut lines = raw_lines(text).map(|line| line.text.trim_ascii());
     let first = lines.find(|line| !line.starts_with(b";"));
     first.is_some_and(|line| b"{[(".contains(&line[0]) || (line[0] == b'#' && may_be_edn(line)))

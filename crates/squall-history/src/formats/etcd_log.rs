@@ -20,7 +20,7 @@ use crate::value::Value;
 
 /// Returns whether one of the first lines of `text` is an event in this format.
 #[must_use]
-pub fn matches_format(text: &[u8]) -> bool {
+pub(crate) fn matches_format(text: &[u8]) -> bool {
     jepsen_log::has_event(text, event_offset)
 }
 

@@ -20,7 +20,7 @@ const SAMPLE_LINES: usize = 1_000;
 
 /// Returns whether one of the first lines of `text` is an event in this format.
 #[must_use]
-pub fn matches_format(text: &[u8]) -> bool {
+pub(crate) fn matches_format(text: &[u8]) -> bool {
     has_event(text, event_offset)
 }
 

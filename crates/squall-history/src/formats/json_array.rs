@@ -15,7 +15,7 @@ use crate::problem::{ParseError, Problem, ProblemCode};
 
 /// Returns whether `text` appears to be in this format.
 #[must_use]
-pub fn matches_format(text: &[u8]) -> bool {
+pub(crate) fn matches_format(text: &[u8]) -> bool {
     // Skip comments here, so that the parser can report them as errors.
     let text = skip_comments(text);
     let Some(rest) = text.strip_prefix(b"[") else {

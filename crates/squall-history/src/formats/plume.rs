@@ -23,7 +23,7 @@ const ABORTED_TXN: i64 = -1;
 
 /// Returns whether `text` appears to be in this format.
 #[must_use]
-pub fn matches_format(text: &[u8]) -> bool {
+pub(crate) fn matches_format(text: &[u8]) -> bool {
     let line = skip_comments(text);
     let is_op = line.starts_with(b"r(") || line.starts_with(b"w(");
     is_op && line.get(2).is_some_and(|b| b.is_ascii_digit())

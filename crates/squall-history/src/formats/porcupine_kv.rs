@@ -12,7 +12,7 @@ use crate::value::Value;
 
 /// Returns whether `text` appears to be in this format.
 #[must_use]
-pub fn matches_format(text: &[u8]) -> bool {
+pub(crate) fn matches_format(text: &[u8]) -> bool {
     let text = text.trim_ascii_start();
     let line = text.split(|&b| b == b'\n').next().unwrap_or_default();
     // Avoid parsing a vector, which may hold an entire large history on one line.

@@ -81,7 +81,7 @@ impl ShimResponse {
 
     /// Returns a failure with the name of an error.
     #[must_use]
-    pub fn with_error(name: &'static str) -> Self {
+    pub(crate) fn with_error(name: &'static str) -> Self {
         Self { error: Some(name), ..Self::default() }
     }
 }

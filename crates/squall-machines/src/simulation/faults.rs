@@ -91,18 +91,8 @@ impl Simulation {
         None
     }
 
-    /// Kills a node right after its next `count` file operations of a kind, or else after `limit`.
-    /// Returns a description of the last operation, if it came in time.
-    pub async fn kill_after(
-        &self,
-        node: usize,
-        (count, kind): (u64, FileOperation),
-        limit: Duration,
-    ) -> Option<String> {
-        self.crash_at(node, CrashPoint::After(count, kind), limit, false).await
-    }
-
-    /// Like [`Simulation::kill_after`], but at any crash point, and optionally by a power loss.
+    /// Kills a node at a crash point, optionally by a power loss, or else after `limit`. Returns a
+    /// description of the point, if it came in time.
     pub async fn crash_at(
         &self,
         node: usize,

@@ -26,7 +26,7 @@ use crate::state::{State, not_yet};
 /// Maximum number of blocking requests per member. Further ones are refused.
 pub const WAITS_MAX: usize = 100_000;
 /// Maximum number of topics per request. A request with more is refused.
-pub const TOPICS_MAX: usize = 1_000;
+pub(crate) const TOPICS_MAX: usize = 1_000;
 /// Maximum time that a request blocks, regardless of the timeout it specifies.
 pub const WAIT_MAX: Duration = Duration::from_secs(3_600);
 /// Delay before retrying a request after a transient error other than `not_yet`.

@@ -44,7 +44,7 @@ use self::announcements::AnnouncementBuffer;
 pub(crate) use self::announcements::{AnnouncedEntry, Announcement};
 use self::batch::Batch;
 use self::blocking::BlockingRequests;
-pub use self::blocking::{TOPICS_MAX, WAIT_MAX, WAITS_MAX};
+pub use self::blocking::{WAIT_MAX, WAITS_MAX};
 use self::clients::Clients;
 pub(crate) use self::clients::global_client_name as name_of_client;
 use self::clock::GroupClock;
@@ -60,7 +60,8 @@ use self::handover::Handover;
 pub(crate) use self::memory::MemoryLimit;
 use self::memory::MemoryUsage;
 pub use self::memory::OUT_OF_MEMORY;
-pub use self::options::{Options, SHUFFLES};
+pub use self::options::Options;
+pub(crate) use self::options::SHUFFLES;
 use self::reads::PendingRead;
 use self::request_table::RequestTable;
 use self::resume::PendingRestore;
@@ -228,7 +229,7 @@ impl<S: Service> Replicated<S> {
 
     /// Returns whether the state is at least as new as in any earlier incarnation.
     #[must_use]
-    pub fn has_replayed(&self) -> bool {
+    pub(crate) fn has_replayed(&self) -> bool {
         self.group.as_ref().is_some_and(|group| group.applied >= group.replay_end)
     }
 

@@ -4,7 +4,7 @@ use squall_node::Duration;
 use squall_raft::Config;
 
 /// Number of intervals after which shuffling stops; see [`Options::shuffle`].
-pub const SHUFFLES: u64 = 10;
+pub(crate) const SHUFFLES: u64 = 10;
 
 /// The node's configuration. It must be the same on all members.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,8 +3,7 @@
 use std::fmt;
 
 use squall_clients::{
-    CLIENTS, Pending, Protocol, SendOutcome, Session, Target, configure_mapping_with_browser,
-    refusal,
+    CLIENTS, Pending, Protocol, SendOutcome, Session, Target, configure_mapping, refusal,
 };
 use squall_config::{Entry, Error};
 use squall_terminal::suggestions::unknown_name_message;
@@ -106,7 +105,7 @@ pub(super) fn parse_client(
         let workload = workload.unwrap_or_else(|| DEFAULT_WORKLOAD.to_owned());
         let table = settings.get(HTTP_CLIENT).ok_or_else(missing)?;
         let browser = settings.get(BROWSER);
-        let mapping = configure_mapping_with_browser(table, browser, &workload, operations)?;
+        let mapping = configure_mapping(table, browser, &workload, operations)?;
         return Ok((ClientChoice::BuiltIn(mapping), workload, None));
     }
     let client = CLIENTS.iter().find(|client| client.name == name);

@@ -104,7 +104,7 @@ impl WorldBuilder {
     ///
     /// # Errors
     /// If the built-in node does not exist or rejects its arguments.
-    pub fn build_with_built_in_nodes(mut self) -> Result<World, RunError> {
+    pub(crate) fn build_with_built_in_nodes(mut self) -> Result<World, RunError> {
         (0..self.plan.nodes.len()).try_for_each(|at| self.add_built_in_node(at))?;
         match self.plan.law_breaker.as_deref() {
             Some(LYING_DISK) => self.world.inject_disk_fault_on_all(DiskFault::LyingSyncs),
@@ -118,7 +118,7 @@ impl WorldBuilder {
     ///
     /// # Errors
     /// If the built-in node does not exist or rejects its arguments.
-    pub fn add_built_in_node(&mut self, at: usize) -> Result<(), RunError> {
+    pub(crate) fn add_built_in_node(&mut self, at: usize) -> Result<(), RunError> {
         let actor = ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
         let me = Twins::from_plan(&self.plan).identity(actor);
         let setup = NodeSetup { me, ..self.node_setup.clone() };

@@ -40,7 +40,7 @@ pub struct ProcessEnvironment {
 ///
 /// # Errors
 /// If the plan refers to something that does not exist, or a process cannot be set up.
-pub fn build_processes(
+pub(crate) fn build_processes(
     plan: &Arc<Plan>,
     habitat: ProcessEnvironment,
 ) -> Result<(World, Processes), RunError> {
@@ -234,6 +234,6 @@ pub(super) fn process_spec_with_env(
 /// Returns the environment variable that announces the `timer` service. Other harnesses reject
 /// requests to that service.
 #[must_use]
-pub fn timer_service_env_var() -> (OsString, OsString) {
+pub(crate) fn timer_service_env_var() -> (OsString, OsString) {
     ("SQUALL_TIMER".into(), "1".into())
 }

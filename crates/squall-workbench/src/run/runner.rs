@@ -88,12 +88,6 @@ impl Runner {
     }
 }
 
-/// Returns whether a program created a file in its data directory, a subdirectory of `data`.
-#[must_use]
-pub fn has_stored_data(data: &Path) -> bool {
-    !stored_files(data).is_empty()
-}
-
 /// Returns the distinct names of those files.
 pub(super) fn stored_files(data: &Path) -> Vec<String> {
     let nodes = fs::read_dir(data).into_iter().flatten().flatten();

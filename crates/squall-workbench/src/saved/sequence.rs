@@ -24,13 +24,8 @@ const COMMON_ACTORS_COLUMNS_MAX: usize = 24;
 /// The indentation of a step's lines of code.
 const CODE_MARGIN: usize = 9;
 
-/// Summarizes a trace up to the completion of the last operation in the first anomaly.
-pub fn summarize_trace(trace: impl BufRead, checked: &CheckedRun) -> EventSequence {
-    summarize((trace, None), checked, &mut |_| None)
-}
-
-/// Like [`summarize_trace`], but also replays the plan to find the messages that the violation
-/// needs. Setting `stop` ends the replays.
+/// Summarizes a trace up to the completion of the last operation in the first anomaly. It replays
+/// the plan to find the messages that the violation needs. Setting `stop` ends the replays.
 pub fn explain_run(
     trace: &mut dyn BufRead,
     run: (&Arc<Plan>, &CheckedRun),

@@ -121,7 +121,7 @@ impl FaultKind {
 
     /// Returns whether only real servers have the fault.
     #[must_use]
-    pub const fn needs_servers(self) -> bool {
+    pub(crate) const fn needs_servers(self) -> bool {
         self as usize >= FAULTS.len()
     }
 }

@@ -25,7 +25,7 @@ impl Knobs {
     ///
     /// # Errors
     /// Fails with a message that names the first unknown or invalid knob.
-    pub fn from_object(object: Map<String, Value>) -> Result<Self, String> {
+    pub(crate) fn from_object(object: Map<String, Value>) -> Result<Self, String> {
         let has_effect = |(name, value): &(&String, &Value)| {
             !value.is_null() && !OBSOLETE.contains(&name.as_str())
         };

@@ -74,7 +74,7 @@ pub fn serve(
 ///
 /// # Errors
 /// Fails in the same cases as [`serve`].
-pub fn serve_at(
+pub(crate) fn serve_at(
     options: Options,
     place: ClientAddresses,
     entry: AccessControl,

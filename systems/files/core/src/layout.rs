@@ -58,7 +58,7 @@ pub struct Scheme {
 impl Scheme {
     /// Returns the code for a cluster of this size.
     #[must_use]
-    pub const fn for_members(members: u8) -> Self {
+    pub(crate) const fn for_members(members: u8) -> Self {
         let (data, parity) = match members {
             0 | 1 => (1, 0),
             2 | 3 => (members - 1, 1),

@@ -85,12 +85,6 @@ impl Swim {
         self.table.claims_after("")
     }
 
-    /// Returns the number of extra intervals by which this member currently stretches its probes.
-    #[must_use]
-    pub const fn health_multiplier(&self) -> u64 {
-        self.prober.health_multiplier
-    }
-
     /// Removes and returns the pending work.
     pub fn take_output(&mut self) -> Vec<Output> {
         core::mem::take(&mut self.output)

@@ -6,9 +6,9 @@ use super::job::{JobState, StoredJob};
 use super::{Queue, Rule, job_topic, kind_topic};
 
 /// Maximum number of completed jobs retained for lookup. Beyond it, the oldest are evicted.
-pub const COMPLETED_MAX: usize = 100_000;
+pub(crate) const COMPLETED_MAX: usize = 100_000;
 /// Maximum total size of the retained completed jobs and their results, in bytes.
-pub const COMPLETED_BYTES_MAX: u64 = 64 << 20;
+pub(crate) const COMPLETED_BYTES_MAX: u64 = 64 << 20;
 
 impl Queue {
     /// Moves a job to another state. If that state is reserved, the lease must already exist.

@@ -9,7 +9,7 @@ use crate::Reason;
 use crate::command::{LeaseHolder, QueueResponse, Reserve};
 
 /// How long before a lease expires its connection is warned.
-pub const SOON_MS: u64 = 1_000;
+pub(crate) const SOON_MS: u64 = 1_000;
 /// Maximum number of ready jobs per tube that are searched for a matching kind, unless the
 /// request is made [`Reserve::with_full_search`].
 pub const SEARCHED_MAX: usize = 1_000;

@@ -23,14 +23,12 @@ use squall_replica::{ApplyContext, Owner, SnapshotSource, State};
 
 pub use self::apply::KICKED_MAX;
 pub use self::attempts::TICKED_MAX;
-pub use self::indexes::{COMPLETED_BYTES_MAX, COMPLETED_MAX};
 use self::job::{Connection, IdempotencyRecord, Lease, StoredJob, StoredTube};
 pub use self::keys::{KEYS_MAX, KEYS_MS};
-pub use self::leases::{SEARCHED_MAX, SOON_MS};
+pub use self::leases::SEARCHED_MAX;
 use self::map::Map;
 pub use self::queries::LISTED_MAX;
 pub use self::rules::{Known, RULES, Rule};
-pub use self::tubes::IDLE_TUBES_MAX;
 use crate::command::{Command, FULL_SEARCH_LEVEL, Query, QueueResponse, Tube};
 
 /// The work queue of a group. Clones are cheap, because they share data until it is modified.
@@ -93,7 +91,7 @@ pub const fn tube_topic(tube: &str) -> u64 {
 
 /// Returns the topic to wait on for a job of this kind.
 #[must_use]
-pub const fn kind_topic(tube: &str, kind: &str) -> u64 {
+pub(crate) const fn kind_topic(tube: &str, kind: &str) -> u64 {
     mix(hash_text(tube) ^ mix(hash_text(kind)))
 }
 

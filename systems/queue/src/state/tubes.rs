@@ -8,7 +8,7 @@ use crate::command::Tube;
 
 /// Maximum number of empty tubes whose statistics are retained. Beyond it, the tubes that have been
 /// empty longest are evicted.
-pub const IDLE_TUBES_MAX: usize = 1_000;
+pub(crate) const IDLE_TUBES_MAX: usize = 1_000;
 
 /// Jobs with a priority value below this count as urgent.
 const URGENT_THRESHOLD: u32 = 1_024;

@@ -69,7 +69,7 @@ impl Score {
 
     /// Returns the score as a float.
     #[must_use]
-    pub fn to_f64(self) -> f64 {
+    pub(crate) fn to_f64(self) -> f64 {
         f64::from_bits(if self.0 & Self::SIGN_BIT == 0 {
             !self.0
         } else {

@@ -66,7 +66,7 @@ pub struct TimedOp<'a, O> {
 impl<O> TimedOp<'_, O> {
     /// Returns the time of the completion, or `usize::MAX` for an open operation.
     #[must_use]
-    pub fn end_or_never(&self) -> usize {
+    pub(crate) fn end_or_never(&self) -> usize {
         self.end.unwrap_or(usize::MAX)
     }
 }

@@ -24,7 +24,7 @@ pub use self::output::BackupOutput;
 pub use self::provenance::Provenance;
 pub use self::restore::{restore, restore_from};
 pub use self::save::{save, save_to};
-pub use self::survivors::{save_stopped, save_survivors, save_survivors_to};
+pub use self::survivors::save_survivors_to;
 pub use self::verify::{SnapshotSummary, verify};
 use crate::system::Descriptor;
 

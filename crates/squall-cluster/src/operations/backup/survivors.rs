@@ -12,7 +12,7 @@ use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stderr;
 
 use super::file::{CONTENTS, ENTRY, STATE, Writer};
-use super::save::{begin_backup, replace_file};
+use super::save::begin_backup;
 use super::{BackupOutput, find_system, is_marked};
 use crate::run::member::serve_failure;
 use crate::system::{Descriptor, RescueContents, SurvivingMembers};
@@ -20,42 +20,14 @@ use crate::system::{Descriptor, RescueContents, SurvivingMembers};
 /// Maximum number of lost files that an error names. A backup that omits them names all.
 const LISTED_FILES_MAX: usize = 20;
 
-/// Like [`save`](super::save), but reads the directory of a stopped member, so it needs no
-/// majority.
-///
-/// # Errors
-/// Fails if the member is running, or has only a part of the data.
-pub fn save_stopped(
-    systems: &[&Descriptor],
-    data: &Path,
-    path: &Path,
-) -> Result<(&'static str, u64), Failure> {
-    save_survivors(systems, &[], &[data.to_owned()], false, path)
-}
-
-/// Like [`save_stopped`], but takes the latest copy of each group from several members. `rescuers`
-/// names the systems whose [`Contents`](crate::Contents) can be read that way.
+/// Backs up the directories of stopped members, so it needs no majority. It takes the latest copy of
+/// each group. `rescuers` names the systems whose [`Contents`](crate::Contents) can be read that
+/// way. The caller must verify and publish the backup.
 ///
 /// # Errors
 /// Fails if a member is running, if they belong to different clusters, or if they lack some data.
 /// With `skips_lost`, files that cannot be read are omitted instead, and a damaged log is used
 /// up to its first damaged record.
-pub fn save_survivors(
-    systems: &[&Descriptor],
-    rescuers: &[(&str, RescueContents)],
-    directories: &[PathBuf],
-    skips_lost: bool,
-    path: &Path,
-) -> Result<(&'static str, u64), Failure> {
-    replace_file(path, |output| {
-        save_survivors_to(systems, rescuers, directories, skips_lost, output)
-    })
-}
-
-/// Like [`save_survivors`], but leaves it to the caller to verify and publish the backup.
-///
-/// # Errors
-/// See [`save_survivors`].
 pub fn save_survivors_to(
     systems: &[&Descriptor],
     rescuers: &[(&str, RescueContents)],

@@ -86,18 +86,7 @@ fn format_ms(ms: i64) -> String {
 impl EventSequence {
     /// Summarizes a run of simulated servers from its trace and its `activity.jsonl`. `fault_free`
     /// is that file for the same run without faults, and may be empty. `proof` is as for
-    /// [`EventSequence::from_trace`].
-    #[must_use]
-    pub fn from_activity(
-        trace: &mut dyn BufRead,
-        activity: &mut dyn BufRead,
-        fault_free: &[u8],
-        proof: &[u64],
-    ) -> Self {
-        Self::from_violation(trace, activity, fault_free, proof, "")
-    }
-
-    /// Like [`EventSequence::from_activity`], but prefers the steps that wrote the keys, rows and
+    /// [`EventSequence::from_trace`]. It prefers the steps that wrote the keys, rows and
     /// requests which the check's `message` names.
     #[must_use]
     pub fn from_violation(

@@ -152,7 +152,7 @@ impl Programs {
         let command =
             format!("{:?}", (program, &self.args, &self.directory, mode, awaits_late_turn));
         Ok(spec.map(|spec| {
-            let probe = || spec.probe_turn_protocol_among(&self.nodes, awaits_late_turn);
+            let probe = || spec.probe_turn_protocol(&self.nodes, awaits_late_turn);
             probe_once(command, &self.nodes, probe)
         }))
     }

@@ -7,9 +7,9 @@ use std::sync::{Mutex, PoisonError};
 use std::time::SystemTime;
 
 use squall_collections::SortedMap;
-use squall_world::{Plan, ProbeResult, ProcessSpec};
+use squall_world::{ProbeResult, ProcessSpec};
 
-use super::{LaunchMode, ProgramError};
+use super::ProgramError;
 use crate::run::sandbox::create_guarded_dir;
 
 /// A version of a program, with its arguments.
@@ -35,7 +35,7 @@ pub(super) fn is_needed(
     let (dir, _guard) = create_guarded_dir(&std::env::temp_dir())
         .map_err(|error| ProgramError::Cache(error.to_string()))?;
     let trial = ProcessSpec { data: dir.path().join("n0"), ..spec.clone() };
-    let found = trial.probe_turn_protocol_among(nodes, false);
+    let found = trial.probe_turn_protocol(nodes, false);
     Ok(*known.entry(key).or_insert(found == ProbeResult::NoTurns))
 }
 

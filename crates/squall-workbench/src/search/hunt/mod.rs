@@ -73,7 +73,6 @@ pub use self::stalls::SilentNode;
 pub use self::tiny::TinyRuns;
 pub use self::unreached::CodeBlock;
 pub use self::verdict::{DismissalReason, FunctionOutcomes};
-pub use crate::run::runner::has_stored_data;
 
 /// One run in this many, starting with the first, has a light load and no faults.
 const BASELINE_INTERVAL: u64 = 100;
@@ -386,7 +385,7 @@ impl Hunt {
     }
 
     /// Records that the programs use their data directories, so that later runs may restart them.
-    pub fn mark_stores_data(&mut self) {
+    pub(crate) fn mark_stores_data(&mut self) {
         self.stores_data = true;
         self.idle_guide = Mutex::default();
         self.faults = scope::allowed_faults(self);
@@ -400,7 +399,7 @@ impl Hunt {
 
     /// Returns an ordinary plan for a run number. Real-time hunts use only these.
     #[must_use]
-    pub fn ordinary_plan(&self, number: u64) -> Plan {
+    pub(crate) fn ordinary_plan(&self, number: u64) -> Plan {
         let (seed, mut random) = self.seed_and_random(number);
         let scope = RunScope::for_run(self, number);
         match number % BASELINE_INTERVAL {

@@ -27,7 +27,7 @@ use squall_world::{ClockKind, EventPlan, Plan};
 pub(crate) use self::causes::Involvement;
 use self::minimizer::Minimizer;
 pub(crate) use self::passes::HuntPasses;
-pub use self::passes::minimize_list;
+pub(crate) use self::passes::minimize_list;
 pub(crate) use self::servers::shrink_on_servers;
 pub(crate) use self::violation::ViolationKind;
 use crate::plan::RunError;

@@ -143,7 +143,7 @@ fn run_to_fixpoint(trials: &mut Minimizer<'_>, pass: impl Fn(&mut Minimizer<'_>)
 
 /// Removes as many items as possible: all at once, then halves, quarters and so on, down to single
 /// items. `is_enough` returns whether the remaining items still cause the violation.
-pub fn minimize_list<T: Clone>(
+pub(crate) fn minimize_list<T: Clone>(
     mut items: Vec<T>,
     mut is_enough: impl FnMut(&[T]) -> bool,
 ) -> Vec<T> {

@@ -227,7 +227,7 @@ impl StandaloneProcess {
     ///
     /// # Errors
     /// If the program fails meanwhile.
-    pub fn send_text(&mut self, message: String) -> Result<(), StandaloneError> {
+    pub(crate) fn send_text(&mut self, message: String) -> Result<(), StandaloneError> {
         self.send_observed(message, &mut None)
     }
 

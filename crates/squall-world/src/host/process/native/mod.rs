@@ -77,7 +77,6 @@ pub use self::guard::{Guard, guard_main, remove_tree};
 pub use self::orphans::Reaper;
 pub use self::pool::ProcessPool;
 pub(super) use self::probe::probe;
-pub use self::stdin::WRITE_QUEUE_BYTES_MAX;
 
 /// All processes of one run, with the thread that reads from them and the guard that cleans them
 /// up.

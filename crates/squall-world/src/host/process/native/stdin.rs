@@ -11,7 +11,7 @@ use crate::host::process::lines::{SHOWN_BYTES_MAX, truncate_line};
 
 /// Maximum number of bytes queued for a node that is not reading. Further messages are dropped,
 /// which is reported once.
-pub const WRITE_QUEUE_BYTES_MAX: usize = 64 << 20;
+pub(crate) const WRITE_QUEUE_BYTES_MAX: usize = 64 << 20;
 
 /// The queue is flushed once it reaches this size, even if the batch is not complete.
 const BATCH_BYTES: usize = 1 << 14;
