@@ -5,7 +5,7 @@ std = "lua51"
 not_globals = { "arg", "debug", "io", "module", "os", "package", "require" }
 max_line_length = 100
 
--- Defined by the Rust code in crates/squall-learn/src/rules.
+-- Defined by the Rust code in course/learn/src/rules.
 stds.values = {
   read_globals = { "equal", "include", "is_list", "list", "null", "parse_json", "show" },
 }
@@ -50,21 +50,21 @@ stds.generators = { read_globals = generators }
 stds.sockets = { read_globals = sockets }
 
 -- `host` and `rules` connect the prelude to the Rust code, and are not part of the lessons' API.
-files["crates/squall-learn/src/rules/common.lua"] = {
+files["course/learn/src/rules/common.lua"] = {
   std = "+values",
   globals = { "rules", unpack(common) },
 }
-files["crates/squall-learn/src/rules/malformed.lua"] = {
+files["course/learn/src/rules/malformed.lua"] = {
   std = "+values+common",
   globals = { "malformed" },
   read_globals = { "sources" },
 }
-files["crates/squall-learn/src/rules/monitor.lua"] = {
+files["course/learn/src/rules/monitor.lua"] = {
   std = "+values+common",
   globals = { "rules", unpack(monitor) },
   read_globals = { "malformed", "nodes" },
 }
-files["crates/squall-learn/src/rules/prelude.lua"] = {
+files["course/learn/src/rules/prelude.lua"] = {
   std = "+values+common+native",
   globals = { "rules", unpack(prelude) },
   read_globals = {
@@ -79,16 +79,16 @@ files["crates/squall-learn/src/rules/prelude.lua"] = {
   },
 }
 
-files["crates/squall-learn/src/rules/generators.lua"] = {
+files["course/learn/src/rules/generators.lua"] = {
   std = "+values+common+native+prelude",
   globals = generators,
 }
-files["crates/squall-learn/src/rules/sockets.lua"] = {
+files["course/learn/src/rules/sockets.lua"] = {
   std = "+values+common+native+prelude",
   globals = { "host.wrap_socket", unpack(sockets) },
   read_globals = { "host.record", "host.tcp_connect", "host.tcp_listen" },
 }
-files["crates/squall-learn/src/rules/cluster.lua"] = {
+files["course/learn/src/rules/cluster.lua"] = {
   std = "+values+common+native+prelude+sockets",
   globals = { "rules", unpack(cluster) },
   read_globals = {
@@ -96,16 +96,16 @@ files["crates/squall-learn/src/rules/cluster.lua"] = {
     "host.save_data", "host.wrap_socket",
   },
 }
-files["crates/squall-learn/src/rules/gaps.lua"] = {
+files["course/learn/src/rules/gaps.lua"] = {
   globals = { "rules", unpack(gaps) },
   read_globals = { "host.is_service", "host.is_virtual" },
 }
-files["crates/squall-learn/src/rules/copies.lua"] = {
+files["course/learn/src/rules/copies.lua"] = {
   std = "+common",
   globals = { "rules", unpack(copies) },
   read_globals = { "host.copy", "malformed" },
 }
-files["crates/squall-learn/src/rules/threaded.lua"] = {
+files["course/learn/src/rules/threaded.lua"] = {
   std = "+common+native+prelude",
   globals = { "rules", unpack(threaded) },
 }

@@ -438,7 +438,7 @@ step_flaky_tests() {
 step_own_hunts() {
   local file faults=partition,kill,power,kill-between-writes,stall,stall-sync,disk-error,disk-full
   use_release_build
-  for file in crates/squall-learn/clusters/squall/*.toml tests/servers/files/cluster.toml; do
+  for file in course/learn/clusters/squall/*.toml tests/servers/files/cluster.toml; do
     "$squall" hunt --cluster "$file" --clock virtual --nemesis "$faults" --seed 1 \
       --budget "${HUNT_SECONDS:-15}" --store "$scratch/own-hunts"
   done

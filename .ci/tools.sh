@@ -98,7 +98,7 @@ install_browser() {
   debian_packages chromium:chromium npm:npm unzip:unzip
   locked_npm_packages tests/browser
   locked_npm_packages site --ignore-scripts
-  locked_npm_packages crates/squall-learn/editor --ignore-scripts
+  locked_npm_packages course/learn/editor --ignore-scripts
 }
 
 install_other_browsers() {

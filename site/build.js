@@ -79,7 +79,7 @@ function licenseNotices(dir) {
   });
 }
 
-const notices = [here, join(here, "../crates/squall-learn/editor")].flatMap(licenseNotices);
+const notices = [here, join(here, "../course/learn/editor")].flatMap(licenseNotices);
 writeFileSync(join(siteDir, "licenses.txt"), notices.join("\n\n"));
 
 // squall exports its scripts and style sheets as they are written.

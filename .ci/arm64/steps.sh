@@ -42,7 +42,7 @@ step_arm64() {
 }
 
 test_arm64_layer() {
-  local tests program=$scratch/layer-program directory=crates/squall-layer/tests/real
+  local tests program=$scratch/layer-program directory=servers/layer/tests/real
   tests=$(arm64_cargo test --package squall-layer --test real --no-run --message-format json |
     sed -n 's/.*"executable":"\([^"]*\)".*/\1/p')
   rustc --edition=2024 --target "$arm64_target" -Clinker=aarch64-linux-gnu-gcc -o "$program" \

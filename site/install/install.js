@@ -1,7 +1,7 @@
 // The script of the installation page: it shows the commands for the visitor's system and work.
 
-import { describeError, download, find } from "../../crates/squall-learn/ui/dom.js";
-import { readStored } from "../../crates/squall-learn/ui/stored.js";
+import { describeError, download, find } from "../../course/learn/ui/dom.js";
+import { readStored } from "../../course/learn/ui/stored.js";
 import { createArchive } from "../page/download.js";
 import { Records } from "../page/records.js";
 import { Starters } from "../page/starters.js";

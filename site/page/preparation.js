@@ -4,7 +4,7 @@
 // are discarded. It cannot be interrupted, so each step is cut short. The first real job ends the
 // preparation for good, because a step would replace that job's files and saved run.
 
-/** @import { EngineEvent } from "../../crates/squall-learn/ui/protocol.d.ts" */
+/** @import { EngineEvent } from "../../course/learn/ui/protocol.d.ts" */
 /** @import { Job } from "../worker/runtime.d.ts" */
 /** @import { Starters } from "./starters.js" */
 /** @import { Supervisor } from "./supervisor.js" */

@@ -1,4 +1,4 @@
-// Stars, and the file format that `crates/squall-learn/src/progress.rs` defines for them.
+// Stars, and the file format that `course/learn/src/progress.rs` defines for them.
 
 /** @typedef {{ stars: number, full: number }} Stars */
 /** @typedef {Record<string, Stars>} Progress */

@@ -1,6 +1,6 @@
 // Turns a page's requests into jobs for the worker, in order, and saves the stars that they earn.
 
-/** @import { EngineEvent, Request, Session } from "../../crates/squall-learn/ui/protocol.d.ts" */
+/** @import { EngineEvent, Request, Session } from "../../course/learn/ui/protocol.d.ts" */
 /** @import { Job } from "../worker/runtime.d.ts" */
 /** @import { Preparation } from "./preparation.js" */
 /** @import { Starters } from "./starters.js" */

@@ -13,7 +13,7 @@ import { restoreWork } from "./upload.js";
 import { openVersionStore } from "./version-store.js";
 import { Work } from "./work.js";
 
-/** @import { Engine } from "../../crates/squall-learn/ui/protocol.d.ts" */
+/** @import { Engine } from "../../course/learn/ui/protocol.d.ts" */
 
 /** Figures run only built-in nodes. */
 const NO_LANGUAGE = "";

@@ -2,7 +2,7 @@
 
 import { fetchCurrent } from "./network.js";
 
-/** @import { LessonCode } from "../../crates/squall-learn/ui/protocol.d.ts" */
+/** @import { LessonCode } from "../../course/learn/ui/protocol.d.ts" */
 
 export class Starters {
   #siteUrl;

@@ -2,7 +2,7 @@
 
 import { fetchCurrent } from "./network.js";
 
-/** @import { DoneEvent, EngineEvent } from "../../crates/squall-learn/ui/protocol.d.ts" */
+/** @import { DoneEvent, EngineEvent } from "../../course/learn/ui/protocol.d.ts" */
 /** @import { Crash, Job } from "../worker/runtime.d.ts" */
 
 /** Time is counted in ticks, so a suspended computer or a throttled tab only delays a timeout. */

@@ -1,7 +1,7 @@
 // Adds uploaded work to the work in the browser.
 
-import { describeError } from "../../crates/squall-learn/ui/dom.js";
-import { Versions } from "../../crates/squall-learn/ui/versions.js";
+import { describeError } from "../../course/learn/ui/dom.js";
+import { Versions } from "../../course/learn/ui/versions.js";
 import { formatCount, formatPrograms } from "./summary.js";
 import { openVersionStore } from "./version-store.js";
 

@@ -3,7 +3,7 @@
 // The current text is in localStorage, which has a small quota of its own. Versions use none of
 // it, and can still be kept when it is full.
 
-/** @import { VersionStore } from "../../crates/squall-learn/ui/protocol.d.ts" */
+/** @import { VersionStore } from "../../course/learn/ui/protocol.d.ts" */
 
 const DATABASE = "squall-versions";
 const SCHEMA_VERSION = 1;

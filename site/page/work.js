@@ -7,7 +7,7 @@
 
 import { mergeStars } from "./progress.js";
 
-/** @import { Engine, SourceFile } from "../../crates/squall-learn/ui/protocol.d.ts" */
+/** @import { Engine, SourceFile } from "../../course/learn/ui/protocol.d.ts" */
 /** @import { Progress, Stars } from "./progress.js" */
 /** @import { Records } from "./records.js" */
 

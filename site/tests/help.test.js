@@ -14,7 +14,7 @@ import {
   encodeHelpRequest,
   FRAGMENT_CHARS_MAX,
   REQUEST_BYTES_MAX,
-} from "../../crates/squall-learn/ui/help-link.js";
+} from "../../course/learn/ui/help-link.js";
 import { SITE } from "./engines.js";
 import { call, openTab, stored } from "./tabs.js";
 

@@ -1,6 +1,6 @@
 // The interface between the worker and an interpreter. Every call after loading is synchronous.
 
-import type { Request, SourceFile } from "../../crates/squall-learn/ui/protocol.d.ts";
+import type { Request, SourceFile } from "../../course/learn/ui/protocol.d.ts";
 
 /** A message to the worker, which answers with `EngineEvent`s or with `Crash`. */
 export interface Job {

@@ -7,6 +7,7 @@
 mod arenas;
 mod backup;
 mod cli;
+mod hosted;
 mod panic;
 mod systems;
 
@@ -59,7 +60,7 @@ fn main() -> ExitCode {
             arenas::fit_address_space();
             command.run()
         }
-        Some(CliCommand::Service { name }) => squall_hosted::serve_service(&name),
+        Some(CliCommand::Service { name }) => hosted::serve_service(&name),
         Some(CliCommand::Member(args)) => squall_cluster::operations::member(&args),
         Some(CliCommand::Backup(args)) => backup::run_backup(&args),
         Some(CliCommand::Restore(args)) => backup::run_restore(&args),

@@ -1,5 +1,6 @@
 //! The registry of systems.
 
+use crate::hosted;
 use clap::Subcommand;
 use squall_cluster::{CheckContents, Descriptor, Failure, RescueContents, RunArgs};
 use squall_terminal::out::print_stdout;
@@ -67,8 +68,8 @@ impl RunCommand {
         match (&self.stateless, &args.bin, &args.serve_services) {
             (Some(StatelessSystem::Balancer(args)), ..) => squall_balancer::run(args),
             (Some(StatelessSystem::Gossip(args)), ..) => squall_gossip::run(args),
-            (_, Some(bin), _) => squall_hosted::run(bin, args),
-            (.., Some(address)) => squall_hosted::serve_services(address, args.insecure),
+            (_, Some(bin), _) => hosted::run(bin, args),
+            (.., Some(address)) => hosted::serve_services(address, args.insecure),
             _ => squall_cluster::run(SYSTEMS, &["balancer", "gossip"], args),
         }
     }

@@ -92,7 +92,7 @@ pub(crate) fn build(options: &Options) -> Result<(), Error> {
 
 /// Bundles CodeMirror with the npm in `path`, and returns the file.
 pub(crate) fn bundle_editor(path: &OsString) -> Result<PathBuf, Error> {
-    let dir = root().join("crates/squall-learn/editor");
+    let dir = root().join("course/learn/editor");
     install_packages(&dir, path)?;
     Program::new("npm").args(["run", "build"]).current_dir(&dir).env("PATH", path).run_checked()?;
     Ok(dir.join(EDITOR_BUNDLE))

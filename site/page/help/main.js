@@ -1,7 +1,7 @@
 // The page of a link that asks for help. It shows the link's code, and runs it only on request.
 // It neither reads nor writes the visitor's storage.
 
-import { decodeHelpRequest } from "../../../crates/squall-learn/ui/help-link.js";
+import { decodeHelpRequest } from "../../../course/learn/ui/help-link.js";
 import {
   button,
   capitalize,
@@ -13,8 +13,8 @@ import { Debugger, Listing } from "../../../crates/squall-page/ui/debugger/main.
 import { Starters } from "../starters.js";
 import { describeDifference, Reproduction } from "./reproduction.js";
 
-/** @import { HelpRequest } from "../../../crates/squall-learn/ui/help-link.js" */
-/** @import { SourceFile, StarEvent } from "../../../crates/squall-learn/ui/protocol.d.ts" */
+/** @import { HelpRequest } from "../../../course/learn/ui/help-link.js" */
+/** @import { SourceFile, StarEvent } from "../../../course/learn/ui/protocol.d.ts" */
 
 const RUN_LABEL = "Run it and debug the failure";
 const SANDBOX_NOTE =

@@ -3,10 +3,10 @@
 import { Supervisor } from "../supervisor.js";
 import { downloadEngine, SandboxedWorker } from "./sandbox.js";
 
-/** @import { Question } from "../../../crates/squall-learn/ui/debugger.d.ts" */
-/** @import { Failure, HelpRequest } from "../../../crates/squall-learn/ui/help-link.js" */
-/** @import { EngineEvent, Request } from "../../../crates/squall-learn/ui/protocol.d.ts" */
-/** @import { SourceFile, StarEvent } from "../../../crates/squall-learn/ui/protocol.d.ts" */
+/** @import { Question } from "../../../course/learn/ui/debugger.d.ts" */
+/** @import { Failure, HelpRequest } from "../../../course/learn/ui/help-link.js" */
+/** @import { EngineEvent, Request } from "../../../course/learn/ui/protocol.d.ts" */
+/** @import { SourceFile, StarEvent } from "../../../course/learn/ui/protocol.d.ts" */
 /** @import { EngineFiles } from "./sandbox.js" */
 
 /** Further output is dropped. It is shown only for a failure that the debugger cannot open. */

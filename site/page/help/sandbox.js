@@ -8,7 +8,7 @@ import { MANIFEST_FILE } from "../../offline/names.js";
 import { fetchCurrent } from "../network.js";
 import { FRAME_HTML, SANDBOX_WORKER_FILE } from "./frame.js";
 
-/** @import { EngineEvent } from "../../../crates/squall-learn/ui/protocol.d.ts" */
+/** @import { EngineEvent } from "../../../course/learn/ui/protocol.d.ts" */
 /** @import { Manifest } from "../../offline/names.js" */
 /** @typedef {Map<string, ArrayBuffer>} EngineFiles */
 

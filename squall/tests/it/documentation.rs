@@ -70,7 +70,9 @@ fn collect_finding_codes(dir: &Path, codes: &mut BTreeSet<String>) {
 #[test]
 fn every_finding_code_is_explained() {
     let (shell, mut codes) = (Shell::new(), BTreeSet::new());
-    collect_finding_codes(&repo_path("crates"), &mut codes);
+    for dir in ["course", "crates", "servers"] {
+        collect_finding_codes(&repo_path(dir), &mut codes);
+    }
     assert!(codes.len() >= 20, "{codes:?}");
     shell.run("doc not-converged").assert_stdout_contains("is missing an element");
     for code in codes {

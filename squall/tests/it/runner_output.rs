@@ -6,7 +6,7 @@ use std::path::Path;
 use squall_servers::TestOutput;
 use squall_servers::command::{Delay, Schedule};
 
-const RECORDINGS: &str = "../crates/squall-servers/src/drivers/output/recordings";
+const RECORDINGS: &str = "../servers/servers/src/drivers/output/recordings";
 /// Each runner, with the starts of the messages with which its recorded tests fail.
 const RUNNERS: [(&str, &[&str]); 11] = [
     ("go", &["calc_test.go:9: got 1, want 2"]),

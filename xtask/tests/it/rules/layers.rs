@@ -64,7 +64,6 @@ const LAYERS: &[(&str, u8)] = &[
     ("squall-workbench", 10),
     ("squall-commands", 11),
     ("squall-benchmarks", 11),
-    ("squall-hosted", 12),
     ("squall-learn", 12),
     ("squall", 13),
 ];
@@ -76,9 +75,23 @@ pub(super) const DIRECTORIES: &[(&str, &str)] = &[
     ("squall", "squall"),
     ("squall-balance", "systems/balancer/core"),
     ("squall-benchmarks", "benches/benchmarks"),
+    ("squall-clients", "servers/clients"),
+    ("squall-cluster", "systems/cluster"),
+    ("squall-compose", "servers/compose"),
+    ("squall-config", "servers/config"),
+    ("squall-har", "servers/har"),
+    ("squall-images", "servers/images"),
+    ("squall-kernel", "servers/kernel"),
+    ("squall-layer", "servers/layer"),
+    ("squall-learn", "course/learn"),
+    ("squall-machines", "servers/machines"),
     ("squall-runtimes", "runtimes"),
+    ("squall-servers", "servers/servers"),
     ("squall-shards", "systems/files/core"),
     ("squall-swim", "systems/gossip/core"),
+    ("squall-system", "systems/system"),
+    ("squall-tcp", "systems/tcp"),
+    ("squall-traffic", "servers/traffic"),
     ("squall-workloads", "workloads"),
 ];
 
@@ -206,7 +219,8 @@ fn check_crate_locations(tree: &Tree) -> Vec<Finding> {
 }
 
 fn is_system(dir: &str) -> bool {
-    dir.strip_prefix("systems/").is_some_and(|name| !name.contains('/'))
+    let is_shared = DIRECTORIES.iter().any(|(_, directory)| *directory == dir);
+    !is_shared && dir.strip_prefix("systems/").is_some_and(|name| !name.contains('/'))
 }
 
 /// Core crates must not have third-party dependencies.
@@ -262,19 +276,8 @@ struct RestrictedCrates {
 /// all systems, the systems themselves, the other crates listed here, and the binary.
 fn can_use_sockets(member: &Member) -> bool {
     let name = member.name.strip_prefix("squall-").unwrap_or(&member.name);
-    [
-        "tcp",
-        "web",
-        "page",
-        "cluster",
-        "system",
-        "commands",
-        "hosted",
-        "learn",
-        "benchmarks",
-        "squall",
-    ]
-    .contains(&name)
+    ["tcp", "web", "page", "cluster", "system", "commands", "learn", "benchmarks", "squall"]
+        .contains(&name)
         || ["machines", "clients", "servers", "rpc"].contains(&name)
         || is_system(&member.dir)
 }

@@ -165,9 +165,9 @@ fn check_module_docs(tree: &Tree) -> Vec<Finding> {
 }
 
 /// The loader of the system-call layer, which cannot use any crate.
-const LOADER: &str = "crates/squall-layer/loader/";
+const LOADER: &str = "servers/layer/loader/";
 /// No crate that we use wraps seccomp notifications.
-const SECCOMP_FILTER: &str = "crates/squall-machines/src/holder/seccomp.rs";
+const SECCOMP_FILTER: &str = "servers/machines/src/holder/seccomp.rs";
 const WASM_IMPORTS: &str = "site/src/imports.rs";
 
 /// Only the loader, the seccomp filter and the WebAssembly imports may use `unsafe`.
@@ -234,7 +234,9 @@ fn check_no_std(tree: &Tree) -> Vec<Finding> {
 
 /// Returns the name of the crate that contains `path`, or an empty string for a system.
 fn crate_name(path: &str) -> &str {
-    let listed = layers::DIRECTORIES.iter().find(|(_, directory)| path.starts_with(directory));
+    let listed = layers::DIRECTORIES
+        .iter()
+        .find(|(_, directory)| path.starts_with(&format!("{directory}/")));
     let library = path.strip_prefix("crates/").and_then(|rest| rest.split('/').next());
     listed.map(|(name, _)| *name).or(library).unwrap_or_default()
 }

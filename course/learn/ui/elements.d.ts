@@ -1,0 +1,3 @@
+// The types of `elements.js`, which `squall-page` provides.
+
+export * from "../../../crates/squall-page/ui/debugger/elements.js";

@@ -1,3 +1,0 @@
-// The types of `shapes.js`, which `bundle.rs` takes from `squall-page`.
-
-export * from "../../../squall-page/ui/drawing/shapes.js";
