@@ -100,6 +100,11 @@ step_rust_examples() {
   cargo test --quiet --locked --target-dir "$target/examples"
 }
 
+# The manual's Rust is the interface that must stay stable.
+step_manual_examples() {
+  CARGO_TARGET_DIR=$target/examples python3 -B tests/manual/rust_examples.py "$scratch/manual"
+}
+
 # Compares the checkers' verdicts with those of other tools, and type-checks the other benchmarks
 # that are outside the workspace.
 step_peers() {

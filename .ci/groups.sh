@@ -28,7 +28,7 @@ group api
 background rustdoc macos
 
 group rust-users
-background rust-examples peers rust-style
+background rust-examples manual-examples peers rust-style
 
 group searches
 background sweeps fuzz

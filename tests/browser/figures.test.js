@@ -11,9 +11,11 @@ import { FigureDriver } from './figure.js';
 import { close, open, scratch, squall } from './squall.js';
 
 const SITE = process.env.SQUALL_SITE;
-const MODULE_DIRS = ['learn/ui/figures', 'learn/ui/scenes', 'page/ui/drawing'].map(
-  (dir) => new URL(`../../crates/squall-${dir}/`, import.meta.url),
-);
+const MODULE_DIRS = [
+  'course/learn/ui/figures',
+  'course/learn/ui/scenes',
+  'crates/squall-page/ui/drawing',
+].map((dir) => new URL(`../../${dir}/`, import.meta.url));
 const LESSONS = new URL('../../lessons/', import.meta.url);
 const LESSON_FILES = readdirSync(LESSONS, { recursive: true });
 const PHONE = { width: 360, height: 740 };

@@ -25,6 +25,7 @@ mod hunts;
 mod junit;
 mod lessons;
 mod maelstrom_flags;
+mod old_plans;
 mod output_files;
 mod plays;
 mod replays;

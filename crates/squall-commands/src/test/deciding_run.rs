@@ -121,8 +121,10 @@ impl DecidingRun {
         request.run_and_save(&|request| request.generate_plan(seed))
     }
 
-    /// Like [`Self::find_in_simulation`]. If the servers never become ready or cause a storm, the
-    /// run also checks these `invariants`, which may show why.
+    /// Runs a test of a cluster file that has `--clock virtual`. The inner error is the reason why
+    /// the servers need real time. That includes any failure that the simulation may have caused.
+    /// If the servers never become ready or cause a storm, the run also checks these `invariants`,
+    /// which may show why.
     ///
     /// # Errors
     /// If the arguments or the cluster file are invalid.
