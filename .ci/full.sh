@@ -319,7 +319,7 @@ step_interruptions() {
 # Opens the data directories and backups that earlier releases wrote.
 step_old_data() {
   use_dev_build
-  python3 tests/operations/old_data.py "$squall"
+  python3 tests/operations/release_archives.py "$squall"
 }
 
 # Upgrades clusters from the latest release, and restores that release's backups.

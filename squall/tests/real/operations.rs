@@ -26,7 +26,7 @@ fn assert_script_passes(script: &str, args: &str) {
 /// `.ci/run old-data` opens the archives of all releases.
 #[test]
 fn the_oldest_data_directories_open_whole() {
-    assert_script_passes("old_data.py", "ac70c69/raft-kv.tgz");
+    assert_script_passes("release_archives.py", "ac70c69/raft-kv.tgz");
 }
 
 #[test]

@@ -14,8 +14,8 @@ use crate::cli::hunt::HuntArgs;
 use crate::search_limits::{Extent, RUNS_MAX};
 use crate::test::{Shard, TestRequest};
 
-/// The order of the knobs in the subject of a finding. Saved findings have that text, and match only
-/// if it stays the same. Any other knob comes first.
+/// The order of the knobs in the subject of a finding. Saved findings have that text, and match
+/// only if it stays the same. Any other knob comes first.
 const SUBJECT_ORDER: &[&str] = &[
     "consistency_models",
     "pipeline",
@@ -199,7 +199,7 @@ fn fixed_settings(args: &HuntArgs, test: &TestRequest) -> Vec<Setting> {
         (Setting::Faults, &["nemesis"]),
         (Setting::FaultInterval, &["nemesis_interval"]),
     ];
-    let given = ARGUMENTS.iter().filter(|(_, ids)| ids.iter().any(|id| args.given.contains(*id)));
+    let given = ARGUMENTS.iter().filter(|(_, ids)| ids.iter().any(|id| args.given.contains(id)));
     let mut fixed = Vec::from_iter(given.map(|(setting, _)| *setting));
 
     // Programs for single nodes refer to the nodes by name.

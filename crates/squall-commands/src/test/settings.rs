@@ -250,9 +250,7 @@ fn parse_assertions(args: &TestArgs, workload: &Workload) -> Result<Vec<Assertio
     Ok(asserts)
 }
 
-/// Parses the workload-specific options.
-fn parse_workload_options(args: &TestArgs, workload: &Workload) -> Result<Knobs, Failure> {
-    let models = args.consistency_models.as_deref();
+fn check_consistency_models(models: Option<&str>, workload: &Workload) -> Result<(), Failure> {
     match (models, descriptor(workload.name).filter(|it| !it.levels.is_empty())) {
         (Some(name), Some(keys)) if keys.level(name).is_none() => {
             let known: Vec<_> = keys.levels.iter().map(|level| level.name).collect();
@@ -265,6 +263,14 @@ fn parse_workload_options(args: &TestArgs, workload: &Workload) -> Result<Knobs,
         (Some(list), None) => drop(check::parse_models(Some(list))?),
         _ => {}
     }
+    Ok(())
+}
+
+/// Parses the workload-specific options.
+fn parse_workload_options(args: &TestArgs, workload: &Workload) -> Result<Knobs, Failure> {
+    let models = args.consistency_models.as_deref();
+    check_consistency_models(models, workload)?;
+
     let number = |flag: &str, text: &Option<String>| -> Result<Option<Value>, Failure> {
         let number =
             text.as_ref().map(|text| parse_integer(flag, text, 1..COUNT_LIMIT)).transpose()?;

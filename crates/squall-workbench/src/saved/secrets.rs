@@ -93,7 +93,7 @@ pub fn register_inputs(plan: &Plan) {
 /// A path stays, even if a password repeats a part of it, since a replay may have to relocate it.
 fn withhold_argument(argument: &str) -> String {
     let is_path = argument.starts_with('/') && Path::new(argument).exists();
-    if is_path { argument.to_owned() } else { secrets::withhold(argument).into() }
+    if is_path { argument.to_owned() } else { secrets::withhold(argument) }
 }
 
 /// Masks the contents of a file, given its path within a run.

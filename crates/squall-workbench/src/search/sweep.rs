@@ -132,8 +132,8 @@ pub fn sweep(
 }
 
 /// Like [`sweep`], but calls `make` to generate the plan for each seed, and also passes on the
-/// exceptions that the nodes' handlers raised. `seeds` may be a part of a sweep that begins with the
-/// seed `first`; their rows are the same as in the whole sweep.
+/// exceptions that the nodes' handlers raised. `seeds` may be a part of a sweep that begins with
+/// the seed `first`; their rows are the same as in the whole sweep.
 ///
 /// # Errors
 /// If a plan cannot be run.

@@ -132,7 +132,7 @@ pub(crate) fn describe_fault(plan: &Plan, event: usize) -> String {
 
 /// Returns the period in which a node may still be starting.
 fn startup_span(plan: &Plan, begin_ns: u64, end_ns: u64) -> FaultSpan {
-    let longest = Timeouts::from_knobs(&&plan.knobs).init.0;
+    let longest = Timeouts::from_knobs(&plan.knobs).init.0;
     FaultSpan { begin_ns, end_ns: end_ns.min(begin_ns.saturating_add(longest)) }
 }
 

@@ -1,9 +1,9 @@
 //! The faults that a plan can inject into a run.
 //!
-//! Each kind of fault is one [`Fault`] and one entry in `table.rs`. It draws its events when the plan
-//! is generated, and translates each plan event into a [`FaultAction`] when the run starts. The
-//! engine sees only those actions, and applies them at its hooks. `CONTRIBUTING.md` walks through
-//! a new fault.
+//! Each kind of fault is one [`Fault`] and one entry in `table.rs`. It draws its events when the
+//! plan is generated, and translates each plan event into a [`FaultAction`] when the run starts.
+//! The engine sees only those actions, and applies them at its hooks. `CONTRIBUTING.md` walks
+//! through a new fault.
 
 mod clock;
 mod disk;

@@ -32,8 +32,8 @@ pub(crate) use self::check::{TIME_MAX_US, check_actor_name};
 /// | 4 | a closer model of Linux; plans of simulated servers record their environment |
 /// | 5 | a crash within a step keeps the messages that preceded it |
 ///
-/// Plans from earlier versions still run, but only the [build](Plan::build) that made a plan is sure
-/// to repeat its hash.
+/// Plans from earlier versions still run, but only the [build](Plan::build) that made a plan is
+/// sure to repeat its hash.
 pub const GENERATOR: u32 = 5;
 
 /// The complete description of a run.

@@ -88,7 +88,7 @@ impl Nemesis {
             match (event.kind, begins) {
                 (FaultKind::BitFlip, false) => self.damage_disk(node, event.id, Damage::BitFlip),
                 (FaultKind::Truncate, false) => {
-                    self.damage_disk(node, event.id, Damage::Truncation)
+                    self.damage_disk(node, event.id, Damage::Truncation);
                 }
                 (FaultKind::Command, _) => self.run_command(node, event, begins),
                 (FaultKind::LoseResponse, _) => {
@@ -104,7 +104,7 @@ impl Nemesis {
                 (FaultKind::Stall | FaultKind::StallSync, false) => self.end_stall(node, event.id),
                 (FaultKind::ClockSkew, true) => self.clocks.begin_skew(node, event, &self.effects),
                 (FaultKind::ClockSkew, false) => {
-                    self.clocks.end_skew(node, event.id, &self.effects)
+                    self.clocks.end_skew(node, event.id, &self.effects);
                 }
                 _ => {}
             }

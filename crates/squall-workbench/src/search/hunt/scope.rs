@@ -66,7 +66,7 @@ pub(super) fn allowed_faults(hunt: &Hunt) -> Vec<&'static Fault> {
             HuntedOn::ServiceClients => {
                 hunt.uses_services && !settings.is_built_in() && hunt.depth == Depth::Full
             }
-            _ => false,
+            HuntedOn::Request => false,
         };
         kinds = FAULTS.iter().filter(is_default).collect();
         kinds.retain(|kind| !profile.optional_faults.contains(&kind.name));

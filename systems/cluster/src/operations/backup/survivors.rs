@@ -20,8 +20,8 @@ use crate::system::{Descriptor, RescueContents, SurvivingMembers};
 /// Maximum number of lost files that an error names. A backup that omits them names all.
 const LISTED_FILES_MAX: usize = 20;
 
-/// Backs up the directories of stopped members, so it needs no majority. It takes the latest copy of
-/// each group. `rescuers` names the systems whose [`Contents`](crate::Contents) can be read that
+/// Backs up the directories of stopped members, so it needs no majority. It takes the latest copy
+/// of each group. `rescuers` names the systems whose [`Contents`](crate::Contents) can be read that
 /// way. The caller must verify and publish the backup.
 ///
 /// # Errors
