@@ -41,5 +41,6 @@ pub use messages::{ChatResponse, Command, Message, NewMessage, Query, RoomPage};
 pub use names::GUEST_MS;
 pub use rules::{Known, RULES, Rule};
 pub use service::launcher;
+pub use state::PEOPLE_MAX;
 pub use state::{Chat, EDITION, HISTORY_MAX, LISTED_MAX, ROOMS_MAX, SILENT_MS};
-pub(crate) use state::{PEOPLE_MAX, SERVERS_TOPIC, room_topic};
+pub(crate) use state::{SERVERS_TOPIC, room_topic};

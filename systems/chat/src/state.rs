@@ -27,7 +27,7 @@ const NAMES_SHOWN: usize = 5;
 /// Number of characters shown of each client name.
 const NAME_CHARS_SHOWN: usize = 20;
 /// Maximum number of user names in one response.
-pub(crate) const PEOPLE_MAX: usize = 500;
+pub const PEOPLE_MAX: usize = 500;
 /// Heartbeat timeout, after which a member and its clients are considered offline.
 pub const SILENT_MS: u64 = 15_000;
 /// Maximum number of rooms. At this limit, unoccupied rooms are evicted: first those with the

@@ -26,7 +26,7 @@ impl Query {
 
     /// Lists the oldest ready job of all tubes, if there is one.
     #[must_use]
-    pub(crate) fn oldest_ready() -> Self {
+    pub fn oldest_ready() -> Self {
         Self::Reserved { tube: READY_PREFIX.to_owned(), after: 0, most: 1 }
     }
 }
