@@ -31,7 +31,7 @@ function refuseVersion() {
 const isNodeJs = !process.versions.bun && !process.versions.deno;
 if (isNodeJs && Number.parseInt(process.versions.node, 10) < OLDEST_VERSION) refuseVersion();
 
-// Each part wraps the functions of the earlier ones, so saved runs depend on this order.
+// Each part wraps the functions of the earlier ones, so the order matters.
 if (parts.includes("debugger")) require("./hooks/debugger.cjs").install(parts.includes("shim"));
 if (isVirtual) require("./hooks/virtual_syncs.cjs").install();
 const syncLog = parts.includes("course-hooks") && process.env.SQUALL_SYNC_LOG;

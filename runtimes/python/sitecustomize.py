@@ -61,7 +61,7 @@ def install():
         load("squall_shim.debugger").isolate()
     run_hidden_module()
 
-    # Each part wraps the functions of the earlier ones, so saved runs depend on this order.
+    # Each part wraps the functions of the earlier ones, so the order matters.
     if shim:
         shim.install()
     if "shim" in PARTS:

@@ -245,7 +245,7 @@ pub(crate) const PATHS: &[LearningPath] = &[
             ),
             step("Chapter 7 (2nd edition: 8): transactions", &[26, 52]),
             step(
-                "Chapter 8 (2nd edition: 9): the effect with distributed systems",
+                "Chapter 8 (2nd edition: 9): the trouble with distributed systems",
                 &[4, 5, 9, 20, 49, 50, 32],
             ),
             step("Only in the 2nd edition, chapter 9: randomized testing", &[46, 63]),

@@ -78,7 +78,7 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     let (run, compared, why_real) = replay_on_any_clock(args, &mut plan, before, dir.as_deref())?;
     let (checked, wall_time, saved) = continue_if_fixed(run, &compared, &mut plan, &args.store)?;
     let diverged = matches!(compared, ReplayComparison::Diverged { .. });
-    let is_inconclusive = checked.verdict == RunVerdict::Held && compared.doubts_pass();
+    let is_inconclusive = compared.is_inconclusive(&checked);
     let exit = exit_code(checked.verdict, diverged, is_inconclusive);
     let is_changed = compared.has_other_program();
     let dirs = original_dir.zip(saved.as_ref()).filter(|_| is_changed);
@@ -374,23 +374,50 @@ fn replay_and_compare(
     {
         // A changed input gives a run that repeats, unlike a server that is not deterministic.
         let inputs = platform::find_changed_inputs(plan)?;
-        let again =
-            if is_saved { run_and_save(plan, store)? } else { replay_without_saving(plan)? };
+        let is_other_build =
+            is_from_other_build(plan) && !inputs.may_be_fix && inputs.missing.is_empty();
+        let verdict = before.verdict.clone();
+        let changed = match is_other_build {
+            true => ReplayComparison::OtherBuild { before: verdict },
+            false => ReplayComparison::ServersChanged { before: verdict, inputs },
+        };
+        let saves = is_saved && !(is_other_build && changed.is_inconclusive(&run.0));
+        let again = if saves { run_and_save(plan, store)? } else { replay_without_saving(plan)? };
         if again.0.hash == run.0.hash {
-            let before = before.verdict.clone();
-            let is_unchanged = !inputs.may_be_fix && inputs.missing.is_empty();
-            compared = match is_from_other_build(plan) && is_unchanged {
-                true => ReplayComparison::OtherBuild { before },
-                false => ReplayComparison::ServersChanged { before, inputs },
-            };
+            compared = changed;
         }
-        let is_new = is_saved && format!("{:016x}", again.0.hash) != before.hash;
+        let is_new = saves && format!("{:016x}", again.0.hash) != before.hash;
         return Ok((if is_new { again } else { run }, compared));
     }
-    // A modified program or build produces a different run, which is saved separately.
+    if let (ReplayComparison::Diverged { .. }, Some(dir), Some(before)) = (&compared, dir, before)
+        && have_built_in_nodes_changed(plan, &run.0, dir)?
+    {
+        compared = ReplayComparison::ProgramChanged { before: before.verdict.clone() };
+    }
+
+    // A modified program or build produces a different run, which is saved separately. An
+    // inconclusive one is not, because a replay of `latest` would then pass.
+    let is_other_build = matches!(compared, ReplayComparison::OtherBuild { .. });
     let is_new = compared.has_other_program()
-        || is_saved && matches!(compared, ReplayComparison::OtherBuild { .. });
+        || is_saved && is_other_build && !compared.is_inconclusive(&run.0);
     Ok((if is_new { run_and_save(plan, store)? } else { run }, compared))
+}
+
+/// Returns whether a replay differs from the saved run because of an uncommitted change to the
+/// built-in nodes. That is the case if this binary repeats its own hash and the saved run is intact.
+fn have_built_in_nodes_changed(
+    plan: &Arc<Plan>,
+    checked: &CheckedRun,
+    dir: &Path,
+) -> Result<bool, Failure> {
+    if plan.has_program() || replay_without_saving(plan)?.0.hash != checked.hash {
+        return Ok(false);
+    }
+    let trace = fs::read_to_string(dir.join("trace.jsonl")).unwrap_or_default();
+    let verdict = trace.lines().next_back().unwrap_or_default();
+    // The saved files must agree with each other; otherwise one of them is corrupt.
+    let saved_hash = PreviousRun::load(dir).map(|before| before.hash);
+    Ok(saved_hash.is_some_and(|hash| verdict.contains(&hash)))
 }
 
 /// Replays an already saved virtual-time run without saving it again.

@@ -1,7 +1,7 @@
 // Leaves out real syncs. In virtual time, a power loss follows the log of `syncs.cjs`.
 //
 // Each sync becomes an `fstat`. That rejects a closed file too, and takes the same way through the
-// thread pool, so callbacks keep their order and saved runs their hashes.
+// thread pool, so callbacks keep their order.
 "use strict";
 
 const fs = require("node:fs");

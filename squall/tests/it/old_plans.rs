@@ -87,4 +87,7 @@ fn an_old_finding_that_passes_on_an_unchanged_program_is_inconclusive() {
         .assert_stdout_contains("another version of squall made this plan")
         .assert_stdout_contains("was broken, now held")
         .assert_stdout_contains("This is inconclusive");
+
+    // The pass must not become the latest run, whose replay would succeed.
+    assert!(!shell.path("store/latest").exists());
 }

@@ -112,6 +112,13 @@ fn compare(
         return (RunVerdict::Unknown, text);
     }
 
+    // The oldest plans do not list the files that their runs have used.
+    if has_stopped_failing && saved.hash.is_some() && saved.inputs.is_none() {
+        let text = "The command passed, but another version of squall can shift the timing, so \
+                    this run does not show that the bug is fixed. Hunt again.";
+        return (RunVerdict::Unknown, text.to_owned());
+    }
+
     let text = match is_identical {
         _ if matches!(run.verdict, RunVerdict::Unknown | RunVerdict::NotExercised) => "",
         Some(true) => "This is the identical run.",

@@ -37,6 +37,7 @@ const SUBJECT_ORDER: &[&str] = &[
     "fail_on_errors",
     "ignored_assertions",
     "maelstrom_checks",
+    "judges_startup",
 ];
 
 /// A parsed and validated hunt command.

@@ -12,9 +12,8 @@ use super::previous::PreviousRun;
 use super::{ChangedInputs, shims};
 
 /// The caveats for a finding of another build that now passes.
-const UNCHANGED_PROGRAM_PASSES: &str = "This is inconclusive, and does not show that the bug is \
-    fixed: squall sees no change in the program, and another version can change the timing. Hunt \
-    again.";
+const UNCHANGED_PROGRAM_PASSES: &str = "This is inconclusive: another version of squall can change \
+    the timing, and nothing shows that the program has changed. Hunt again.";
 const UNKNOWN_PROGRAM_PASSES: &str =
     "Another version of squall can change the timing. Unless you have fixed the bug, hunt again.";
 
@@ -48,14 +47,15 @@ impl ReplayComparison {
         matches!(self, Self::ProgramChanged { .. } | Self::CheckoutDiffers { .. })
     }
 
-    /// Returns whether a pass proves nothing, because the replay did not repeat the failure's
-    /// conditions.
-    pub(super) fn doubts_pass(&self) -> bool {
-        match self {
-            Self::ServersChanged { inputs, .. } => !inputs.missing.is_empty(),
-            Self::OtherBuild { before } => before != RunVerdict::Held.as_str(),
-            _ => false,
-        }
+    /// Returns whether the replay has passed, but may not have repeated the failure's conditions.
+    pub(super) fn is_inconclusive(&self, replay: &CheckedRun) -> bool {
+        let failures = [RunVerdict::Broken, RunVerdict::NodeError].map(RunVerdict::as_str);
+        replay.verdict == RunVerdict::Held
+            && match self {
+                Self::ServersChanged { inputs, .. } => !inputs.missing.is_empty(),
+                Self::OtherBuild { before } => failures.contains(&before.as_str()),
+                _ => false,
+            }
     }
 
     pub(super) fn describe(&self, checked: &CheckedRun) -> String {
@@ -186,16 +186,17 @@ pub(super) fn comparison_text(
     checked: &CheckedRun,
     compared: &ReplayComparison,
 ) -> String {
-    let mut text = String::new();
     let is_first_run = *compared == ReplayComparison::NoEarlierRun;
-
-    // A handwritten plan has no build either, and nothing to compare.
-    if let Some(note) = describe_other_build(plan.build.as_deref())
-        && (!is_first_run || plan.build.is_some() || plan.expect.is_some())
-    {
-        text = format!("  {} {note}\n", Painter::stdout().warning("!"));
-    }
-    text + &format_outcome(plan, checked, compared)
+    let note = match describe_other_build(plan.build.as_deref()) {
+        // Such a plan may also be handwritten.
+        Some(_) if is_first_run && plan.build.is_none() => {
+            "this plan names no build, so another version of squall may have made it".to_owned()
+        }
+        Some(note) => note,
+        None => return format_outcome(plan, checked, compared),
+    };
+    let mark = Painter::stdout().warning("!");
+    format!("  {mark} {note}\n{}", format_outcome(plan, checked, compared))
 }
 
 fn format_outcome(plan: &Plan, checked: &CheckedRun, compared: &ReplayComparison) -> String {
@@ -224,7 +225,7 @@ fn format_outcome(plan: &Plan, checked: &CheckedRun, compared: &ReplayComparison
         write_paragraph(4, &caveat, &mut text);
         return text;
     }
-    if checked.verdict == RunVerdict::Held && compared.doubts_pass() {
+    if compared.is_inconclusive(checked) {
         let mut text = comparison;
         write_paragraph(4, UNCHANGED_PROGRAM_PASSES, &mut text);
         return text;

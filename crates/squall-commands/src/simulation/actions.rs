@@ -134,7 +134,7 @@ impl PlanEditor<'_> {
         self.plan.events.push(EventPlan { id, parameters, ..event });
     }
 
-    /// Returns the indices of the faults of kind `what` that currently affect `node`.
+    /// Returns the indices of the faults of this kind that currently affect `node`.
     fn active_faults(&self, kind: FaultKind, node: &str) -> Vec<usize> {
         let is_struck = |event: &EventPlan| {
             let nodes = event.parameters.get("nodes").and_then(Value::as_array);

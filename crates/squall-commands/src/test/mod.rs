@@ -210,7 +210,7 @@ fn run_seed(
         wall_time,
         dir: Some(&run_dir.path),
         subcommand: "test",
-        requested_faults: &request.settings.faults,
+        requested_faults: &request.settings.fault_names(),
         minimal_plan: smallest.as_ref().and_then(MinimalPlan::shrink_result),
         suggestion: next.as_ref(),
         real_time_reason: request.timing.real_time_reason.as_deref(),

@@ -13,7 +13,6 @@ use squall_workbench::{
     AssertionResult, CheckedRun, MinimizedPlan, POWER, RunVerdict, is_fault_inapplicable,
     metric_value,
 };
-use squall_world::faults::Fault;
 use squall_world::real::{APPLICATION_ERROR, CHECK_RUNS, is_reserved_mark};
 use squall_world::{ClockKind, End, Finding, Plan};
 
@@ -43,7 +42,7 @@ pub struct ReportData<'a> {
     /// The subcommand that produced the report.
     pub(crate) subcommand: &'static str,
     /// The requested faults, if known.
-    pub(crate) requested_faults: &'a [&'static Fault],
+    pub(crate) requested_faults: &'a [&'a str],
     /// The minimal plan that reproduces the violation, if known.
     pub(crate) minimal_plan: Option<&'a MinimizedPlan>,
     /// The suggested next command, if it is not a replay.
@@ -585,9 +584,9 @@ fn write_fault_warnings(data: &ReportData<'_>, paint: Painter, row: &mut dyn FnM
     let has_struck = |name| {
         checked.faults.contains_key(name) || name == "kill" && checked.faults.contains_key(POWER)
     };
-    let missing = data.requested_faults.iter().filter(|fault| !has_struck(fault.name));
+    let missing = data.requested_faults.iter().copied().filter(|name| !has_struck(*name));
     let (impossible, missing): (Vec<_>, Vec<_>) =
-        missing.map(|fault| fault.name).partition(|name| is_fault_inapplicable(data.plan, name));
+        missing.partition(|name| is_fault_inapplicable(data.plan, name));
     if !impossible.is_empty() {
         row("", &format!("{} disk faults do not apply to external programs", paint.warning("?")));
     }

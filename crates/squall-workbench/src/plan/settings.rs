@@ -51,7 +51,8 @@ pub struct Settings {
     pub availability: Target,
     /// Assertions about the run's metrics.
     pub asserts: Vec<Assertion>,
-    /// Further knobs for the plan, such as the [`Workload::options`].
+    /// Further knobs for the plan, such as the [`Workload::options`]. A knob that has its own field
+    /// here, such as `retries`, takes the value of that field.
     pub knobs: Knobs,
     /// The settings that the user has chosen, and that a hunt therefore does not vary.
     pub fixed: SortedSet<Setting>,

@@ -6,10 +6,11 @@ use std::{fs, io};
 
 use serde::Serialize;
 use serde::de::DeserializeOwned;
+use serde_json::Map;
 use squall_terminal::secrets::{self, Masker, MissingSecrets};
-use squall_world::Plan;
-use squall_world::build_id;
 use squall_world::knobs::{Knobs, NodeKnobs};
+use squall_world::operations::ArgumentSpec;
+use squall_world::{Plan, build_id};
 
 /// The directories that programs write to, or that squall fills while they run.
 const STREAM_DIRS: [&str; 2] = ["node-logs", "node-inputs"];
@@ -29,27 +30,41 @@ pub fn plan_without_secrets(plan: &Plan) -> String {
     let mut shared = Plan { build: Some(build_id::current().to_owned()), ..plan.clone() };
     let arguments = &mut shared.knobs.nodes.args;
     *arguments = arguments.iter().map(|argument| withhold_argument(argument)).collect();
-    rewrite_user_text(&mut shared.knobs, &mut |json| {
-        Masker::with_references().json(&json).into_owned()
-    });
+    let mut masker = Masker::with_references();
+    rewrite_user_text(&mut shared.knobs, &mut |json| masker.json(&json).into_owned());
     shared.to_json()
 }
 
 /// Rewrites the JSON of the knobs that have text of the user's, apart from the nodes' arguments.
 /// The others have squall's own words, numbers and paths; `environment` withholds its own values.
 fn rewrite_user_text(knobs: &mut Knobs, rewrite: &mut dyn FnMut(String) -> String) {
-    rewrite_json(&mut knobs.clients.asks, rewrite);
-    rewrite_json(&mut knobs.workload.chosen_requests, rewrite);
     rewrite_json(&mut knobs.checks.ignored_assertions, rewrite);
-    rewrite_json(&mut knobs.workload.operations, rewrite);
+    for request in knobs.clients.asks.iter_mut().flatten() {
+        rewrite_json(&mut request.args, rewrite);
+    }
+    for request in &mut knobs.workload.chosen_requests {
+        rewrite_json(&mut request.args, rewrite);
+    }
+
+    // In `password = "unique"`, the value is squall's own word. Listed values keep their label,
+    // which may show that they are secrets.
+    for (name, argument) in knobs.workload.operations.iter_mut().flat_map(|spec| &mut spec.args) {
+        let ArgumentSpec::OneOf(values) = argument else { continue };
+        for value in values {
+            let mut labeled = Map::from_iter([(name.clone(), value.take())]);
+            rewrite_json(&mut labeled, rewrite);
+            *value = labeled.into_values().next().expect("the object keeps its one field");
+        }
+    }
 }
 
+/// `T` must accept any strings in place of its own.
 fn rewrite_json<T: Serialize + DeserializeOwned>(
-    knob: &mut T,
+    text: &mut T,
     rewrite: &mut dyn FnMut(String) -> String,
 ) {
-    let json = rewrite(serde_json::json!(knob).to_string());
-    *knob = serde_json::from_str(&json).expect("only the contents of strings have changed");
+    let json = rewrite(serde_json::json!(text).to_string());
+    *text = serde_json::from_str(&json).expect("only the contents of strings have changed");
 }
 
 /// Replaces the references in a plan with their values, from the environment or from the sources of

@@ -105,11 +105,10 @@ impl CheckedRun {
             self.applied_faults.iter().any(|fault| fault.span.begin_ns == event.time)
         };
         let before = events.filter(|event| event.time <= end_ns).filter(has_struck);
-        let troubles = before.filter_map(|event| fault_spans::fault_effect(&event.f));
+        let effects = before.filter_map(|event| fault_spans::fault_effect(&event.f));
         // Nodes that send no messages cannot lose any, but a restart still erases their memory.
-        let troubles =
-            troubles.filter(|it| about_messages.is_none() || *it == FaultEffect::Restart);
-        let advice = troubles.filter_map(|effect| Advice::for_anomaly(anomaly.class, effect));
+        let effects = effects.filter(|it| about_messages.is_none() || *it == FaultEffect::Restart);
+        let advice = effects.filter_map(|effect| Advice::for_anomaly(anomaly.class, effect));
         advice.chain(about_messages).collect::<SortedSet<_>>().into_iter().collect()
     }
 

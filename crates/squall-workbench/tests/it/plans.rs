@@ -162,3 +162,27 @@ fn triggers_cannot_observe_the_internals_of_a_program() {
     assert_eq!(why(one(), name("sync_end", "n2")), None);
     assert!(why(one(), serde_json::json!({ "note": "woke", "node": "n1" })).is_some());
 }
+
+#[test]
+fn an_argument_that_is_named_like_a_secret_keeps_its_generator() {
+    let mut plan = Plan::clone(&generate_plan(&settings("echo"), 1));
+    let arguments = serde_json::json!({
+        "password": "unique",
+        "api_key": { "one_of": ["k3Xq9vLm2Zt8Rw4Y"] },
+    });
+    let operations = serde_json::json!([{ "name": "sign_up", "args": arguments }]);
+    plan.knobs.set("operations", operations).unwrap();
+
+    let saved = squall_workbench::plan_without_secrets(&plan);
+    assert!(saved.contains(r#""password": "unique""#), "{saved}");
+    assert!(!saved.contains("k3Xq9vLm2Zt8Rw4Y"), "{saved}");
+    Plan::parse(&saved).unwrap();
+}
+
+#[test]
+fn commands_keep_the_names_under_which_they_were_requested() {
+    let names = ["kill-leader", "pause"].map(str::to_owned);
+    let mut settings = settings("echo");
+    squall_workbench::server_faults::CustomFaults::default().request(&names, &mut settings);
+    assert_eq!(settings.fault_names(), names);
+}

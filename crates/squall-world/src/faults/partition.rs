@@ -45,7 +45,7 @@ pub(super) const RING: &str = "majorities-ring";
 
 /// Replaces a ring of three nodes with a partition that cuts one link in both directions and leaves
 /// the others intact. Each node still sees a majority, and no two see the same one. Returns `None`
-/// if `words` does not describe such a ring.
+/// if `parameters` does not describe such a ring.
 pub(super) fn ring_to_bridge_partition(random: &mut Random, parameters: &Value) -> Option<Value> {
     let blocked = parameters["blocked"].as_object().filter(|blocked| blocked.len() == 3)?;
     let links: Vec<_> = blocked.iter().filter(|_| parameters["kind"] == RING).collect();

@@ -46,8 +46,8 @@ pub struct Plan {
     pub v: u32,
     /// The [`GENERATOR`] version of the program that created the plan.
     pub generator: u32,
-    /// The [build](crate::build_id) of squall that made the plan. The plans of 8911823 and earlier
-    /// have none.
+    /// The [build](crate::build_id) of squall that made the plan, or last saved it with a run. The
+    /// plans of 8911823 and earlier have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub build: Option<String>,
     /// The workload.

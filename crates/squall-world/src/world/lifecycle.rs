@@ -9,7 +9,7 @@ use super::{
     DOMAIN_FAULT, DOMAIN_POWER, DOMAIN_START, Event, HistoryRecord, LifecycleTransition,
     RecordKind, State, World,
 };
-use crate::faults::{FaultAction, Skew};
+use crate::faults::{FaultAction, FaultKind, Skew};
 use crate::host::{LifecycleChange, Notice};
 use crate::plan::StartCondition;
 
@@ -193,7 +193,9 @@ impl World {
         self.triggers.disarm_fault(fault);
         self.prepare_real_network_fault(fault);
         self.faults[fault].is_active = true;
-        self.faults[fault].has_affected_node = self.affects_any_node(&self.faults[fault].act);
+        // A command runs even if its node has exited.
+        self.faults[fault].has_affected_node = self.plan.events[fault].kind == FaultKind::Command
+            || self.affects_any_node(&self.faults[fault].act);
         let e = self.trace_fault(fault, true, cause);
         if self.begin_real_network_fault(fault) {
             return;
@@ -323,8 +325,9 @@ impl World {
         line.id = Some(event.id);
         line.what_is_done = Some(if begins { "begin" } else { "end" }.into());
         line.what = Some(event.kind.name().into());
-        let words: Result<&RawValue, _> = serde_json::from_str(&self.faults[fault].description);
-        line.targets = words.ok();
+        let parameters: Result<&RawValue, _> =
+            serde_json::from_str(&self.faults[fault].description);
+        line.targets = parameters.ok();
         line.index = Some(self.history_index);
         self.journal.write_line(&line);
         self.hash.update(draw_key(event.id, DOMAIN_FAULT, u64::from(begins), self.now));

@@ -1,5 +1,4 @@
-//! Values that must not change without a new generator version. Otherwise, saved plans, hashes and
-//! traces would change their meaning.
+//! Values that must not change by accident, because the lessons' fixed seeds depend on them.
 
 use std::path::Path;
 

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use squall_history::{Event, Kind};
 use squall_terminal::out::{format_thousands, pluralize};
 use squall_workbench::{CheckedRun, POWER, RunVerdict, explain_idle_fault, fault_name, workloads};
-use squall_world::faults::{Fault, FaultAction};
+use squall_world::faults::FaultAction;
 use squall_world::operations::OPERATIONS;
 use squall_world::real::{
     AFFECTED, APPLICATION_ERROR, CHECK_FAILED, NEVER_FINISHES, NEVER_RECOVERS, PACKETS, PROBE_LOST,
@@ -86,7 +86,7 @@ pub(crate) fn report_rows(plan: &Plan, checked: &CheckedRun) -> Vec<(&'static st
 pub(crate) fn fault_coverage_notes(
     plan: &Plan,
     checked: &CheckedRun,
-    requested: &[&Fault],
+    requested: &[&str],
 ) -> Vec<String> {
     let mut doubts = Vec::new();
     let is_due = |at_us: Option<u64>| at_us < Some(plan.phases.main_ms * 1_000);
@@ -100,7 +100,7 @@ pub(crate) fn fault_coverage_notes(
         doubts.extend((idle > 0).then(|| format!("{idle} of {count} {name} did not count: {why}")));
     }
     // `power` is drawn as `kill`, so that name appears twice if both were requested.
-    let mut missing = Vec::from_iter(requested.iter().map(|it| it.name));
+    let mut missing = requested.to_vec();
     if let Some(at) = missing.iter().position(|it| *it == "kill")
         && (kinds.contains_key(POWER) || missing[at + 1..].contains(&"kill"))
     {

@@ -64,7 +64,7 @@ pub(super) fn run(request: &mut TestRequest, junit: Option<JunitReport>) -> Resu
 /// Returns the first line of `--json` output.
 fn json_start_line(request: &TestRequest, seeds: &Range<u64>) -> String {
     let settings = &request.settings;
-    let faults: Vec<_> = settings.faults.iter().map(|fault| fault.name).collect();
+    let faults = settings.fault_names();
     serde_json::json!({
         "v": 1, "type": "start", "squall": env!("CARGO_PKG_VERSION"), "verb": "test",
         "workload": settings.workload.name, "nodes": settings.nodes, "faults": faults,

@@ -48,6 +48,14 @@ impl<'s> RequestedFault<'s> {
     }
 }
 
+impl Settings {
+    /// Returns the names under which the faults were requested.
+    #[must_use]
+    pub fn fault_names(&self) -> Vec<&str> {
+        RequestedFault::list(self).into_iter().map(|fault| fault.name).collect()
+    }
+}
+
 /// Returns the name under which a drawn event was requested.
 pub(crate) fn requested_name(event: &EventPlan) -> &str {
     event.parameters.get("name").and_then(Value::as_str).unwrap_or(event.kind.name())

@@ -114,11 +114,11 @@ impl Hunt {
 
         if verdict::is_failure(run.verdict) {
             match self.confirm_violation(runner, &run.plan)? {
-                Ok(word) => {
+                Ok(verdict) => {
                     let finding = HuntFinding::new(Arc::clone(&run.plan), decisions, &checked);
-                    (run.verdict, run.finding) = (word, Some(finding));
+                    (run.verdict, run.finding) = (verdict, Some(finding));
                 }
-                Err(doubt) => (run.verdict, run.dismissal) = (RunVerdict::Unknown, Some(doubt)),
+                Err(reason) => (run.verdict, run.dismissal) = (RunVerdict::Unknown, Some(reason)),
             }
         }
 

@@ -87,9 +87,9 @@ fn interrupt_write(
     let faults = scope.faults.iter().filter(|fault| fault.waits_for_write());
     let faults: Vec<_> = faults.flat_map(|it| std::iter::repeat_n(it, weight(it))).collect();
     let Some(fault) = random.pick(&faults) else { return false };
-    let words = (fault.draw)(random, &director.plan().nodes);
-    let sent = words["sent"].as_str().map(Arc::from);
-    let point = words["after"].as_u64().map(|after| CrashPoint { after, sent });
+    let parameters = (fault.draw)(random, &director.plan().nodes);
+    let sent = parameters["sent"].as_str().map(Arc::from);
+    let point = parameters["after"].as_u64().map(|after| CrashPoint { after, sent });
     director.interrupt_write(node, fault.kind, point);
     true
 }
