@@ -6,6 +6,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
+use squall_collections::sort;
 use squall_node::Random;
 
 /// The unit in which the unused, zeroed parts of a file are skipped.
@@ -78,7 +79,7 @@ fn list_files(dir: &Path) -> io::Result<Vec<PathBuf>> {
             }
         }
     }
-    found.sort();
+    sort::ascending(&mut found);
     Ok(found)
 }
 

@@ -1,13 +1,13 @@
 //! squall's end of the connection to a holder.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::io::{self, Read};
 use std::os::fd::OwnedFd;
 use std::os::unix::process::CommandExt;
 use std::process::{Child, Command, Stdio};
 use std::rc::Rc;
 
+use squall_collections::SortedMap;
 use squall_world::{LockedSpawn, with_spawn_lock};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, BufReader, DuplexStream};
 use tokio::net::UnixStream;
@@ -36,8 +36,8 @@ pub(crate) struct HolderConnection {
     socket: std::os::unix::net::UnixStream,
     last_id: Cell<u32>,
     is_closed: Cell<bool>,
-    requests: RefCell<BTreeMap<u32, oneshot::Sender<CallResult>>>,
-    streams: RefCell<BTreeMap<u32, Sender<Vec<u8>>>>,
+    requests: RefCell<SortedMap<u32, oneshot::Sender<CallResult>>>,
+    streams: RefCell<SortedMap<u32, Sender<Vec<u8>>>>,
 }
 
 impl HolderConnection {

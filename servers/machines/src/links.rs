@@ -1,9 +1,9 @@
 //! The state of the links between nodes: which faults are active, and what they have affected.
 
-use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use squall_collections::SortedMap;
 use squall_node::{ActorId, Random};
 use squall_world::faults::{FaultAction, NetworkFaultEffect};
 
@@ -20,7 +20,7 @@ pub struct Links(Arc<Mutex<LinksState>>);
 struct LinksState {
     latency: Duration,
     /// The active faults by id, and whether each has affected any traffic.
-    faults: BTreeMap<u64, (FaultAction, bool)>,
+    faults: SortedMap<u64, (FaultAction, bool)>,
     traffic: Vec<Traffic>,
     random: Random,
     /// The HTTP messages since they were last taken, or `None` if nobody has ever asked.
@@ -54,7 +54,7 @@ impl Links {
     #[must_use]
     pub fn new(nodes: usize, latency: Duration, seed: u64) -> Self {
         let (traffic, random) = (vec![Traffic::default(); nodes], Random::new(seed));
-        let state = LinksState { latency, faults: BTreeMap::new(), traffic, random, http: None };
+        let state = LinksState { latency, faults: SortedMap::new(), traffic, random, http: None };
         Self(Arc::new(Mutex::new(state)))
     }
 

@@ -1,12 +1,12 @@
 //! The machines of a run, on any back end.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::Ipv4Addr;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_world::knobs::Backend;
 use tokio::sync::mpsc::UnboundedSender;
 use tokio::task::spawn_local;
@@ -33,7 +33,7 @@ pub struct Machines {
     /// The addresses of the nodes and of the guest. Host names refer to the first.
     addresses: Vec<Vec<Address>>,
     /// The host names, each with a node that it refers to.
-    hosts: BTreeSet<(String, usize)>,
+    hosts: SortedSet<(String, usize)>,
     proxies: Option<Rc<Proxies>>,
     /// The driver again, if it has the additional faults of virtual time.
     simulation: Option<Rc<Simulation>>,
@@ -41,7 +41,7 @@ pub struct Machines {
     /// The guest's directory.
     scratch_dir: PathBuf,
     /// The loopback port that leads from a machine to a node's port.
-    routes: RefCell<BTreeMap<(usize, usize, u16), u16>>,
+    routes: RefCell<SortedMap<(usize, usize, u16), u16>>,
     pub(crate) sdk_files: SdkFiles,
 }
 
@@ -99,7 +99,8 @@ impl Machines {
         addresses: Vec<Vec<Address>>,
         proxies: Option<Rc<Proxies>>,
     ) -> io::Result<Self> {
-        let mut hosts = BTreeSet::from_iter(config.nodes.iter().map(|it| it.name.clone()).zip(0..));
+        let mut hosts =
+            SortedSet::from_iter(config.nodes.iter().map(|it| it.name.clone()).zip(0..));
         for (node, service) in config.compose.iter().flat_map(|file| &file.services).enumerate() {
             hosts.extend(service.aliases.iter().map(|name| (name.clone(), node)));
         }

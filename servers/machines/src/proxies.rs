@@ -5,12 +5,12 @@
 //! bypasses the proxies, so such connections are detected.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::rc::Rc;
 use std::time::Duration;
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::Random;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::tcp::{OwnedReadHalf, OwnedWriteHalf};
@@ -39,11 +39,11 @@ pub(crate) struct Proxies {
     pub(crate) links: Links,
     random: RefCell<Random>,
     /// The node that listens on each real port.
-    listeners: RefCell<BTreeMap<Port, usize>>,
+    listeners: RefCell<SortedMap<Port, usize>>,
     /// The node and real port behind each proxy's port.
-    targets: RefCell<BTreeMap<u16, (usize, u16)>>,
+    targets: RefCell<SortedMap<u16, (usize, u16)>>,
     /// The local and remote port of every connection that is not a bypass.
-    proxied_connections: RefCell<BTreeSet<(u16, u16)>>,
+    proxied_connections: RefCell<SortedSet<(u16, u16)>>,
     /// The node and port of the first bypass.
     bypass: RefCell<Option<(usize, Port)>>,
 }
@@ -132,7 +132,7 @@ impl Proxies {
     pub(crate) fn detect_bypass(
         &self,
         ports: Vec<(Port, usize)>,
-        connections: &BTreeSet<(u16, u16)>,
+        connections: &SortedSet<(u16, u16)>,
     ) {
         let (mut listeners, known) =
             (self.listeners.borrow_mut(), self.proxied_connections.borrow());

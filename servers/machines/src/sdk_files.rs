@@ -4,11 +4,11 @@
 //! own, and in real time each command gets a file of its own.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::io::{self, Read, Seek, SeekFrom};
 use std::path::{Path, PathBuf};
 
+use squall_collections::SortedMap;
 use squall_kernel::{DATA_DIR, SDK_DIR};
 use squall_node::hash_text;
 
@@ -33,7 +33,7 @@ pub struct SdkChunk {
 #[derive(Debug, Default)]
 pub(crate) struct SdkFiles {
     count: Cell<u64>,
-    readers: RefCell<BTreeMap<String, Reader>>,
+    readers: RefCell<SortedMap<String, Reader>>,
 }
 
 #[derive(Debug, Default)]

@@ -1,11 +1,11 @@
 //! Lists the sockets of this computer.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::io::Read;
 use std::process::{Command, Stdio};
 
 use nix::unistd::Pid;
+use squall_collections::SortedSet;
 use squall_world::LockedSpawn;
 
 use crate::protocol::Port;
@@ -44,7 +44,7 @@ pub(crate) fn listening_ports(pids: &[Pid]) -> Vec<Port> {
     }
     let files = pids.iter().flat_map(|pid| fs::read_dir(format!("/proc/{pid}/fd")));
     let links = files.flatten().flatten().flat_map(|file| fs::read_link(file.path()));
-    let links: BTreeSet<String> = links.map(|link| link.to_string_lossy().into()).collect();
+    let links: SortedSet<String> = links.map(|link| link.to_string_lossy().into()).collect();
     let is_owned =
         |it: &Socket| it.is_listening && links.contains(&format!("socket:[{}]", it.inode));
     let owned = |protocol| read_socket_table(protocol, NO_REMOTE_PORT).into_iter().filter(is_owned);
@@ -85,7 +85,7 @@ pub(crate) fn read_output(command: &mut Command) -> String {
 
 /// Returns the local and remote port of every TCP connection. Closed connections remain listed for
 /// up to a minute, in the state `TIME_WAIT`.
-pub(crate) fn tcp_connections() -> BTreeSet<(u16, u16)> {
+pub(crate) fn tcp_connections() -> SortedSet<(u16, u16)> {
     if cfg!(target_os = "linux") {
         return read_socket_table("tcp", "")
             .into_iter()
@@ -97,7 +97,7 @@ pub(crate) fn tcp_connections() -> BTreeSet<(u16, u16)> {
 }
 
 /// Parses the output of BSD's `netstat`, in which a dot precedes each port.
-fn parse_netstat(text: &str) -> BTreeSet<(u16, u16)> {
+fn parse_netstat(text: &str) -> SortedSet<(u16, u16)> {
     let ports = |line: &str| {
         let mut ports =
             line.split_whitespace().skip(3).map(|it| it.rsplit_once('.')?.1.parse().ok());

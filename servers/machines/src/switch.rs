@@ -1,12 +1,12 @@
 //! The packet switch, which connects the machines to each other and to nothing else.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::net::Ipv4Addr;
 use std::rc::Rc;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use squall_collections::SortedMap;
 use tokio::sync::mpsc::Sender;
 use tokio::task::spawn_local;
 
@@ -52,7 +52,7 @@ pub(crate) fn machine_address(machine: usize) -> Address {
 pub(crate) struct Switch {
     links: Links,
     /// The machine that has each address.
-    owners: BTreeMap<Ipv4Addr, usize>,
+    owners: SortedMap<Ipv4Addr, usize>,
     /// The queue of frames for each machine's holder.
     ports: RefCell<Vec<Sender<Frame>>>,
     delayed_bytes: Cell<usize>,

@@ -1,11 +1,11 @@
 //! Writes what the nodes of a saved run did as `activity.jsonl`; see `docs/server-findings.md`.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
 use std::path::Path;
 
 use serde_json::{Value, json};
+use squall_collections::{SortedMap, SortedSet};
 use squall_machines::{Activity, ActivityKind, Attribution, Owner, SourceLine};
 use squall_terminal::secrets::Masker;
 use squall_traffic::accesses::{self, Access, Boundary};
@@ -27,13 +27,13 @@ pub(crate) struct ActivityLog<'a> {
     /// The time at which the World's clock is 0.
     pub(crate) origin_ms: u64,
     /// The strings in the clients' requests. Nothing else is shown of binary data.
-    pub(crate) arguments: BTreeSet<String>,
+    pub(crate) arguments: SortedSet<String>,
     /// Whether the run has all source lines that can be found. Its file of sources marks that.
     pub(crate) has_lines: bool,
 }
 
 /// Returns the strings in a history that look like IDs, such as `request-12`.
-pub(crate) fn find_arguments(history: &str) -> BTreeSet<String> {
+pub(crate) fn find_arguments(history: &str) -> SortedSet<String> {
     let is_id = |word: &&str| {
         let is_numbered = word.rsplit_once('-').is_some_and(|(_, it)| it.parse::<u64>().is_ok());
         is_numbered && word.starts_with(char::is_alphabetic)
@@ -106,7 +106,7 @@ impl ActivityLog<'_> {
     }
 
     /// Returns the number of each connection between nodes, by half the number of its ends.
-    fn number_connections(&self, calls: &[Call]) -> BTreeMap<u64, u64> {
+    fn number_connections(&self, calls: &[Call]) -> SortedMap<u64, u64> {
         let number = |call: &Call| match &self.list[call.request.sent].kind {
             ActivityKind::Sent(transfer) => Some((transfer.end / 2, call.connection)),
             _ => None,
@@ -134,7 +134,7 @@ impl ActivityLog<'_> {
         }
     }
 
-    fn add_owner(&self, line: &mut Value, owner: &Owner, connections: &BTreeMap<u64, u64>) {
+    fn add_owner(&self, line: &mut Value, owner: &Owner, connections: &SortedMap<u64, u64>) {
         let to_run_ms = |ms: u64| ms.cast_signed() - self.origin_ms.cast_signed();
         match owner {
             Owner::Request(request) => {
@@ -239,7 +239,7 @@ impl ActivityLog<'_> {
     /// Lists the arguments that occur in binary data, where they need not be delimited.
     fn arguments_in(&self, bytes: &[u8]) -> String {
         const NAME_BYTES_MAX: usize = 32;
-        let mut found = BTreeSet::new();
+        let mut found = SortedSet::new();
         for dash in (1..bytes.len()).filter(|at| bytes[*at] == b'-') {
             let digits = bytes[dash + 1..].iter().take_while(|it| it.is_ascii_digit()).count();
             let starts = (dash.saturating_sub(NAME_BYTES_MAX)..dash).filter(|_| digits > 0);

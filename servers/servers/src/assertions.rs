@@ -2,10 +2,10 @@
 //! their failed `assert` statements.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use serde_json::Value;
+use squall_collections::SortedMap;
 use squall_workload::truncate_for_display;
 use squall_world::Finding;
 use squall_world::real::{ASSERTIONS, is_reserved_mark};
@@ -22,7 +22,7 @@ const FINDINGS_MAX: u32 = 1_000;
 pub(crate) struct Assertions {
     mailboxes: Arc<[Mailbox]>,
     /// The number of `always` assertions, and of times that each `sometimes` held.
-    marks: RefCell<BTreeMap<String, u64>>,
+    marks: RefCell<SortedMap<String, u64>>,
     findings: Cell<u32>,
 }
 
@@ -69,7 +69,7 @@ impl Assertions {
         }
     }
 
-    pub(crate) fn take_marks(&self) -> BTreeMap<String, u64> {
+    pub(crate) fn take_marks(&self) -> SortedMap<String, u64> {
         self.marks.take()
     }
 }

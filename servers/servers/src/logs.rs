@@ -3,13 +3,13 @@
 //! stack traces.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 use std::sync::Arc;
 
+use squall_collections::SortedSet;
 use squall_world::exception::ExceptionScanner;
 use squall_world::{Line, Output};
 use tokio::time::Instant;
@@ -40,7 +40,7 @@ pub(crate) struct Logs {
     errors: Rc<ErrorWatch>,
     /// The nodes that have been corrupted or removed. They may refuse to run, even with an
     /// `assert`.
-    pub(crate) damaged: RefCell<BTreeSet<usize>>,
+    pub(crate) damaged: RefCell<SortedSet<usize>>,
     /// The start of the load, from which reports measure time.
     load_started_at: Cell<Option<Instant>>,
 }

@@ -4,9 +4,9 @@
 //! number often names a row that `setup` has created, and an application rightly refuses others.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 
 use serde_json::Value;
+use squall_collections::SortedMap;
 use squall_workload::Request;
 use squall_world::operations::{ArgumentSpec, OperationSpec};
 
@@ -15,7 +15,7 @@ use squall_world::operations::{ArgumentSpec, OperationSpec};
 pub(crate) struct Numbering {
     /// All unique numbers form one sequence, whatever their names.
     unique: Cell<u64>,
-    hot_keys: RefCell<BTreeMap<String, u64>>,
+    hot_keys: RefCell<SortedMap<String, u64>>,
 }
 
 impl Numbering {

@@ -2,11 +2,11 @@
 //! that show that it still accepts writes at the end. `read_back.rs` looks for those writes.
 
 use std::cell::RefCell;
-use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::Value;
 use squall_clients::{HttpStatus, SendOutcome, Session};
+use squall_collections::SortedMap;
 use squall_node::{Refusal, code};
 use squall_terminal::stop;
 use squall_workload::{ProbeRequests, Request};
@@ -102,7 +102,7 @@ impl Connector {
     pub(crate) async fn await_readiness(
         &self,
         request: Option<&Request>,
-        states: &RefCell<BTreeMap<usize, Readiness>>,
+        states: &RefCell<SortedMap<usize, Readiness>>,
     ) {
         let (file, mut served_at) = (&self.config.file, None);
         let grace = FOLLOWER_GRACE.min(self.config.init_timeout() / 2);

@@ -1,7 +1,6 @@
 //! Runs a session for each of the workload's clients, and returns its responses to the World.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -12,6 +11,7 @@ use squall_clients::adapter::Adapter;
 use squall_clients::{
     MALFORMED_REPLY_CODE, Protocol, REQUEST_ID, SendOutcome, Session, Target, refusal, request_id,
 };
+use squall_collections::SortedMap;
 use squall_config::Error;
 use squall_machines::{LaunchSpec, Machines};
 use squall_node::{Bytes, Form, Refusal, code};
@@ -47,7 +47,7 @@ pub(crate) struct Connector {
     pub(crate) mailboxes: Arc<[Mailbox]>,
     pub(crate) queues: Rc<JobQueues>,
     /// The adapter of each node that has one.
-    pub(crate) adapters: BTreeMap<usize, Rc<Adapter>>,
+    pub(crate) adapters: SortedMap<usize, Rc<Adapter>>,
     pub(crate) tokens: Rc<Cell<u64>>,
     /// The number of requests outside the history so far.
     pub(crate) probe_count: Rc<Cell<u64>>,
@@ -67,12 +67,12 @@ pub(crate) struct Sessions {
     /// The workload, which knows the responses to requests that the client does not support.
     workload: Box<dyn Machine>,
     /// The requests of each client for each node. A client has a limited number in flight.
-    queues: BTreeMap<(String, usize), UnboundedSender<(Value, Submission)>>,
+    queues: SortedMap<(String, usize), UnboundedSender<(Value, Submission)>>,
 }
 
 impl Sessions {
     pub(crate) fn new(connector: Connector, workload: Box<dyn Machine>) -> Self {
-        Self { connector: Rc::new(connector), workload, queues: BTreeMap::new() }
+        Self { connector: Rc::new(connector), workload, queues: SortedMap::new() }
     }
 
     pub(crate) fn submit(

@@ -1,12 +1,12 @@
 //! Describes the application's lines for `activity.jsonl`, and saves the code around them for the
 //! page. The rest of a file is not saved, since that is where its settings are.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::path::Path;
 use std::{fs, io};
 
 use serde_json::{Value, json};
+use squall_collections::{SortedMap, SortedSet};
 use squall_machines::SourceLine;
 use squall_terminal::secrets::Masker;
 
@@ -20,13 +20,13 @@ const GAP: &str = "…";
 
 /// The files that have run, by node and path.
 #[derive(Default)]
-pub(crate) struct Sources(BTreeMap<String, BTreeMap<String, SourceFile>>);
+pub(crate) struct Sources(SortedMap<String, SortedMap<String, SourceFile>>);
 
 struct SourceFile {
     /// All its lines, without their secrets.
     lines: Vec<String>,
     /// The indexes of the lines that the activity refers to.
-    used: BTreeSet<usize>,
+    used: SortedSet<usize>,
 }
 
 impl Sources {
@@ -43,7 +43,7 @@ impl Sources {
     }
 
     pub(crate) fn write(&self, logs: &Path) -> io::Result<()> {
-        let excerpts = |files: &BTreeMap<String, SourceFile>| {
+        let excerpts = |files: &SortedMap<String, SourceFile>| {
             Value::from_iter(files.iter().map(|(path, file)| (path.clone(), file.excerpt())))
         };
         let nodes = Value::from_iter(self.0.iter().map(|(node, files)| (node, excerpts(files))));
@@ -54,7 +54,7 @@ impl Sources {
 impl SourceFile {
     fn new(source: &str) -> Self {
         let lines = Masker::new().source(source).lines().map(str::to_owned).collect();
-        Self { lines, used: BTreeSet::new() }
+        Self { lines, used: SortedSet::new() }
     }
 
     /// Returns the statement at a line's index, unless the file is shorter.

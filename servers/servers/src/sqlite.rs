@@ -1,8 +1,7 @@
 //! Describes the statements and the lost commits of SQLite for `activity.jsonl`.
 
-use std::collections::BTreeSet;
-
 use serde_json::Value;
+use squall_collections::SortedSet;
 use squall_machines::{Activity, ActivityKind};
 
 /// Of more lost commits, only the first and the last are dated.
@@ -10,7 +9,7 @@ const LISTED_COMMITS_MAX: usize = 3;
 
 /// The databases of a run, each as its node and its path. One that nodes share has no node.
 pub(crate) struct Databases<'a> {
-    files: BTreeSet<(Option<usize>, &'a str)>,
+    files: SortedSet<(Option<usize>, &'a str)>,
     nodes: &'a [String],
     origin_ms: u64,
 }
@@ -21,7 +20,7 @@ fn file_name(path: &str) -> &str {
 
 impl<'a> Databases<'a> {
     pub(crate) fn new(list: &'a [Activity], nodes: &'a [String], origin_ms: u64) -> Self {
-        let mut files = BTreeSet::new();
+        let mut files = SortedSet::new();
         for activity in list.iter().filter(|activity| activity.node < nodes.len()) {
             if let ActivityKind::Sqlite(statement) = &activity.kind {
                 let owner = (!statement.is_shared).then_some(activity.node);

@@ -7,7 +7,6 @@
 //! Each step has a limit in time, and a simulation also has one on messages; see `livelock.rs`.
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -19,6 +18,7 @@ use std::task::Poll;
 use serde_json::json;
 use squall_clients::Capabilities;
 use squall_clients::adapter::Adapter;
+use squall_collections::{SortedMap, SortedSet};
 use squall_config::Error;
 use squall_machines::{
     Change, ComposeStep, Exit, LaunchSpec, Machines, MachinesConfig, SimulationConfig, Status,
@@ -109,7 +109,7 @@ fn startup_error(line: usize, text: String, log: &Path) -> StartupError {
 struct Startup<'a> {
     connector: Connector,
     exits: &'a mut UnboundedReceiver<Exit>,
-    finished: BTreeSet<usize>,
+    finished: SortedSet<usize>,
 }
 
 /// Returns the port at which other programs expect a node, if they may connect.
@@ -163,7 +163,7 @@ pub(crate) async fn start(
         machines: Rc::clone(&machines),
         mailboxes: Arc::clone(mailboxes),
         queues: Rc::new(JobQueues::new(machines.nodes().len())),
-        adapters: BTreeMap::new(),
+        adapters: SortedMap::new(),
         tokens: Rc::default(),
         probe_count: Rc::default(),
         assertions: Rc::new(Assertions::new(Arc::clone(mailboxes))),
@@ -176,7 +176,7 @@ pub(crate) async fn start(
         is_final: false,
     };
     connector.supervise(exits);
-    let startup = Startup { connector: connector.clone(), exits, finished: BTreeSet::new() };
+    let startup = Startup { connector: connector.clone(), exits, finished: SortedSet::new() };
     let problem = match startup.run().await {
         Ok((cluster, abilities)) => return Ok(StartupOutcome::Ready(cluster.into(), abilities)),
         Err(problem) => problem,
@@ -571,7 +571,7 @@ impl Startup<'_> {
     /// Starts an adapter for each node that has a port. They all have the same abilities.
     async fn start_adapters(&mut self, command: &Script) -> Result<Capabilities, StartupError> {
         let Connector { config, machines, mailboxes, .. } = self.connector.clone();
-        let (mut addresses, mut abilities) = (BTreeMap::new(), Capabilities::default());
+        let (mut addresses, mut abilities) = (SortedMap::new(), Capabilities::default());
         for node in self.connector.client_facing_nodes() {
             addresses.insert(
                 &machines.nodes()[node].machine.name,
@@ -646,7 +646,7 @@ impl Startup<'_> {
         };
         let last_error = RefCell::new(None);
         let late = || {
-            let unserved = |node: usize| match BTreeMap::get(&states.borrow(), &node) {
+            let unserved = |node: usize| match SortedMap::get(&states.borrow(), &node) {
                 Some(Readiness::Serving(_)) => None,
                 Some(Readiness::Refusing(why, _) | Readiness::Starting(why)) => {
                     Some((node, why.clone()))
@@ -728,7 +728,7 @@ impl Startup<'_> {
 }
 
 /// Returns the kind of error for nodes that have not served their first request in time.
-fn classify_unready(config: &RuntimeConfig, states: &BTreeMap<usize, Readiness>) -> ErrorKind {
+fn classify_unready(config: &RuntimeConfig, states: &SortedMap<usize, Readiness>) -> ErrorKind {
     let refuses = |state: &Readiness| matches!(state, Readiness::Refusing(..));
     if config.file.operations.is_empty() || !states.values().any(refuses) {
         return ErrorKind::Late;

@@ -1,7 +1,9 @@
 //! Splits the two directions of one connection into messages, and pairs them into calls.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::rc::Rc;
+
+use squall_collections::SortedMap;
 
 use super::pseudonyms::KeyValue;
 use super::sql::{Query, QueryResult};
@@ -33,7 +35,7 @@ pub(super) struct Connection {
     directions: [Direction; 2],
     pending: VecDeque<usize>,
     /// The unanswered call of each stream of HTTP/2.
-    streams: BTreeMap<u32, usize>,
+    streams: SortedMap<u32, usize>,
     last_answered: Option<usize>,
     /// The first calls that were answered after a request that was not decoded, if there was one.
     /// That may have been a pipeline, to which their responses really belong.

@@ -30,8 +30,9 @@ mod sqlite;
 mod tests;
 mod text;
 
-use std::collections::BTreeMap;
 use std::rc::Rc;
+
+use squall_collections::SortedMap;
 
 use self::connection::Connection;
 pub use self::input::{SqliteResult, SqliteStatement, SqliteValue, Transfer};
@@ -173,7 +174,7 @@ trait Protocol {
 #[derive(Default)]
 pub struct Decoder {
     is_verbatim: bool,
-    connections: BTreeMap<u64, Connection>,
+    connections: SortedMap<u64, Connection>,
     sqlite: sqlite::Connections,
     calls: Vec<Call>,
     pseudonyms: Pseudonyms,

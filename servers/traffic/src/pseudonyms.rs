@@ -3,8 +3,9 @@
 //! The distinct secrets of a run are numbered in the order of their first use, so `***7` reveals
 //! only which calls have used the same value. A hash would let a reader guess a short secret.
 
-use std::collections::BTreeMap;
 use std::fmt;
+
+use squall_collections::SortedMap;
 
 use super::text::MASK;
 
@@ -22,7 +23,7 @@ pub(crate) struct KeyValue {
 
 /// The numbers of a run's secret keys.
 #[derive(Default)]
-pub(super) struct Pseudonyms(BTreeMap<String, usize>);
+pub(super) struct Pseudonyms(SortedMap<String, usize>);
 
 impl KeyValue {
     pub(crate) const fn plain(text: String) -> Self {

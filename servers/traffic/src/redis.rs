@@ -7,6 +7,7 @@ use redis_protocol::{resp2, resp3};
 use super::pseudonyms::KeyValue;
 use super::text::{MASK, describe_or_size, find_secret_name};
 use super::{Decoded, Outcome, ParseError, Protocol};
+use squall_collections::sort;
 
 /// The parser is recursive, so it is not given more aggregates than this at once.
 const AGGREGATES_MAX: usize = 48;
@@ -190,7 +191,7 @@ fn resp3_words(frame: &Frame3) -> Vec<String> {
     };
 
     // The parser keeps maps and sets in hash order, but a run must give the same recording.
-    unordered.sort();
+    sort::ascending(&mut unordered);
     unordered
 }
 
@@ -229,6 +230,6 @@ fn describe_resp3(frame: &Frame3) -> String {
                 .map_or("…".to_owned(), |it| describe_or_size(it.as_bytes()));
         }
     };
-    unordered.sort();
+    sort::ascending(&mut unordered);
     join(unordered)
 }

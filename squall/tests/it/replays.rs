@@ -140,7 +140,7 @@ fn invalid_plan_is_reported_with_the_field() {
         ("\"workload\": \"echo\"", "\"workload\": \"ecoh\"", "ecoh"),
         ("{", "", "plan"),
         ("\"grid\"", "\"gird\"", "topology is \"gird\", expected one of: grid"),
-        ("\"topology\"", "\"topologie\"", "unknown field `topologie`"),
+        ("\"topology\"", "\"topologie\"", "unknown knob topologie"),
         ("\"initial\"", "\"sometimes\"", "unknown variant `sometimes`"),
         ("\"concurrency\": 5", "\"concurrency\": 0", "concurrency must be between 1"),
         ("\"concurrency\": 5", "\"concurrency\": 4000000000", "concurrency must be between 1"),

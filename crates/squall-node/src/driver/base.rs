@@ -140,6 +140,8 @@ pub(super) struct EncodedMessage {
 }
 
 impl DriverBase {
+    // Inlining would copy it into every launcher.
+    #[inline(never)]
     pub(super) fn new(identity: Identity, rules: Rules) -> Self {
         let Identity { me, roster, members, incarnation } = identity;
         let moment =

@@ -3,13 +3,28 @@
 //! Saved runs hold a digest of their plan, so a plan that is read and written again must keep its
 //! JSON, even if that has null knobs, default values or keys that no longer have an effect.
 
+use std::sync::LazyLock;
+
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de, ser};
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, json, to_value};
 
 use super::Knobs;
+use crate::LateDelivery;
 
 /// The knobs of earlier versions that no longer have an effect.
 const OBSOLETE: [&str; 1] = ["cluster_revision"];
+
+/// Every knob, with its default value.
+static DEFAULTS: LazyLock<Map<String, Value>> =
+    LazyLock::new(|| Knobs::default().all_fields().expect("the defaults have no paths"));
+
+/// The knobs that belong to no group.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Ungrouped {
+    hunt: bool,
+    late: Vec<LateDelivery>,
+}
 
 /// A knob that a file has in another form than this version would write.
 #[derive(Clone, Debug, PartialEq)]
@@ -26,17 +41,19 @@ impl Knobs {
     /// # Errors
     /// Fails with a message that names the first unknown or invalid knob.
     pub(crate) fn from_object(object: Map<String, Value>) -> Result<Self, String> {
-        let has_effect = |(name, value): &(&String, &Value)| {
-            !value.is_null() && !OBSOLETE.contains(&name.as_str())
-        };
-        let effective = || object.iter().filter(has_effect);
-        let mut knobs = parse(effective()).map_err(|error| {
-            // The errors of flattened groups lack the key, so look for a knob that fails alone.
-            let alone = effective().find_map(|knob| Some((knob.0, parse([knob]).err()?)));
-            match alone {
-                Some((name, error)) => format!("invalid knob {name}: {error}"),
-                None => format!("invalid knobs: {error}"),
-            }
+        let mut effective = object.clone();
+        effective.retain(|name, value| !value.is_null() && !OBSOLETE.contains(&name.as_str()));
+        if let Some(name) = effective.keys().find(|name| !DEFAULTS.contains_key(*name)) {
+            return Err(format!("unknown knob {name}"));
+        }
+
+        let mut knobs = Self::parse(&Value::Object(effective)).map_err(|error| {
+            // The error lacks the key, so look for a knob that fails alone.
+            let fails = |(name, value): &(&String, &Value)| {
+                !value.is_null() && Self::parse(&json!({ *name: value })).is_err()
+            };
+            let name = object.iter().find(fails).map_or("", |(name, _)| name);
+            format!("invalid knob {name}: {error}")
         })?;
 
         let mut canonical = knobs.to_object().map_err(|error| error.to_string())?;
@@ -54,9 +71,8 @@ impl Knobs {
     /// # Errors
     /// Fails if a path is not UTF-8.
     pub fn to_object(&self) -> serde_json::Result<Map<String, Value>> {
-        let defaults = Self::default().all_fields()?;
         let mut object = self.all_fields()?;
-        object.retain(|name, value| *value != defaults[name]);
+        object.retain(|name, value| *value != DEFAULTS[name]);
 
         for Spelling { name, written, canonical } in &self.spellings {
             let is_unchanged = object.get(name) == canonical.as_ref();
@@ -78,19 +94,39 @@ impl Knobs {
         Ok(())
     }
 
-    fn all_fields(&self) -> serde_json::Result<Map<String, Value>> {
-        match Self::serialize(self, serde_json::value::Serializer)? {
-            Value::Object(fields) => Ok(fields),
-            other => unreachable!("a struct is serialized as an object, not as {other}"),
-        }
+    /// Lets each group take its fields. This needs much less code than serde's `flatten`.
+    fn parse(object: &Value) -> serde_json::Result<Self> {
+        let Ungrouped { hunt, late } = Deserialize::deserialize(object)?;
+        Ok(Self {
+            nodes: Deserialize::deserialize(object)?,
+            clients: Deserialize::deserialize(object)?,
+            checks: Deserialize::deserialize(object)?,
+            servers: Deserialize::deserialize(object)?,
+            workload: Deserialize::deserialize(object)?,
+            hunt,
+            late,
+            spellings: Vec::new(),
+        })
     }
-}
 
-fn parse<'o>(
-    knobs: impl IntoIterator<Item = (&'o String, &'o Value)>,
-) -> serde_json::Result<Knobs> {
-    let entries = knobs.into_iter().map(|(name, value)| (name.as_str(), value));
-    Knobs::deserialize(de::value::MapDeserializer::new(entries))
+    fn all_fields(&self) -> serde_json::Result<Map<String, Value>> {
+        let Self { nodes, clients, checks, servers, workload, hunt, late, spellings: _ } = self;
+        let groups = [
+            to_value(nodes)?,
+            to_value(clients)?,
+            to_value(checks)?,
+            to_value(servers)?,
+            to_value(workload)?,
+            json!({ "hunt": hunt, "late": late }),
+        ];
+
+        let mut fields = Map::new();
+        for group in groups {
+            let Value::Object(group) = group else { unreachable!("a group is a struct") };
+            fields.extend(group);
+        }
+        Ok(fields)
+    }
 }
 
 impl Serialize for Knobs {

@@ -11,8 +11,6 @@ mod servers;
 
 use std::path::{Path, PathBuf};
 
-use serde::{Deserialize, Serialize};
-
 use self::file::Spelling;
 pub use self::groups::{CheckKnobs, ClientKnobs, NameList, NilRead, NodeKnobs, WorkloadKnobs};
 pub use self::manual::{ClientAction, LoadChange, ManualRequest};
@@ -23,30 +21,22 @@ use crate::LateDelivery;
 use crate::operations::OperationSpec;
 
 /// All knobs of a plan.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-// `file.rs` wraps the derived functions.
-#[serde(remote = "Self", default, deny_unknown_fields)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct Knobs {
     /// The implementation of the nodes, and how they are started.
-    #[serde(flatten)]
     pub nodes: NodeKnobs,
     /// The behavior of the clients.
-    #[serde(flatten)]
     pub clients: ClientKnobs,
     /// The rules by which a run is judged.
-    #[serde(flatten)]
     pub checks: CheckKnobs,
     /// The settings of real and simulated servers.
-    #[serde(flatten)]
     pub servers: ServerKnobs,
     /// The settings that only some workloads read.
-    #[serde(flatten)]
     pub workload: WorkloadKnobs,
     /// Whether a hunt generated the plan.
     pub hunt: bool,
     /// The late deliveries of messages between nodes.
     pub late: Vec<LateDelivery>,
-    #[serde(skip)]
     spellings: Vec<Spelling>,
 }
 

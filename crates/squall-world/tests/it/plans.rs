@@ -158,7 +158,7 @@ fn impossible_triggers_edits_and_times_are_reported() {
 #[test]
 fn an_invalid_knob_is_named() {
     for (knobs, expected) in [
-        (json!({ "hunt": true, "retrys": 1 }), "invalid knob retrys: unknown field"),
+        (json!({ "hunt": true, "retrys": 1 }), "unknown knob retrys"),
         (json!({ "hunt": true, "retries": "two" }), "invalid knob retries: invalid type"),
         (json!({ "nil_read": "none" }), "invalid knob nil_read: unknown variant"),
         (json!({ "reseeds": [{ "at_us": 1 }] }), "invalid knob reseeds: missing field"),

@@ -1,10 +1,10 @@
 //! Adapters: programs that receive a workload's requests as JSON lines, and pass them to a server.
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::rc::Rc;
 
 use serde_json::{Value, json};
+use squall_collections::SortedMap;
 use squall_machines::Stream;
 use squall_node::Refusal;
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHalf};
@@ -29,7 +29,7 @@ pub struct Adapter {
     node: String,
     request_tx: mpsc::Sender<String>,
     last_id: Cell<u64>,
-    pending: RefCell<BTreeMap<u64, oneshot::Sender<Value>>>,
+    pending: RefCell<SortedMap<u64, oneshot::Sender<Value>>>,
     /// The reason why the adapter is unusable.
     failure: RefCell<Option<String>>,
 }

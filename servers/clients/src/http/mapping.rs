@@ -1,11 +1,11 @@
 //! Reads the `[http]` table of a cluster file, which maps each request type to an HTTP request and
 //! each status to a result.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hyper::header::HeaderValue;
 use serde_json::Value;
+use squall_collections::{SortedMap, SortedSet};
 use squall_config::{Entry, Error, template};
 use squall_world::operations::{ArgumentSpec, OperationSpec};
 
@@ -129,9 +129,9 @@ const fn optional_request_type(
 
 /// The routes and settings that all sessions of a mapping share.
 pub(super) struct Routes {
-    pub(super) by_type: BTreeMap<String, Route>,
+    pub(super) by_type: SortedMap<String, Route>,
     /// The value of each placeholder `env.NAME`.
-    pub(super) variables: BTreeMap<String, String>,
+    pub(super) variables: SortedMap<String, String>,
     /// `None` if the clients keep no cookies.
     pub(super) browsers: Option<Browsers>,
 }
@@ -241,7 +241,7 @@ fn required_results<'o>(source: &OperationSpec, all: &'o [OperationSpec]) -> Vec
         ArgumentSpec::Earlier { operation, field } if *operation == source.name => Some(&**field),
         _ => None,
     });
-    Vec::from_iter(BTreeSet::from_iter(fields.filter(|field| !source.args.contains_key(*field))))
+    Vec::from_iter(SortedSet::from_iter(fields.filter(|field| !source.args.contains_key(*field))))
 }
 
 fn configure_routes(
@@ -254,7 +254,7 @@ fn configure_routes(
     let mut references = References { has_users: browser.is_some(), ..References::default() };
     let settings = browser.map(|table| Settings::parse(table, &mut references)).transpose()?;
 
-    let mut by_type = BTreeMap::new();
+    let mut by_type = SortedMap::new();
     let mut optional_fields = Vec::new();
     for function in functions {
         let name = function.name;

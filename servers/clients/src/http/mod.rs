@@ -11,8 +11,6 @@ mod route;
 mod selector;
 mod session;
 
-use std::collections::BTreeMap;
-
 use http_body_util::{BodyExt, Limited};
 use hyper::client::conn::http1::SendRequest;
 use hyper::header::{HOST, HeaderValue, LOCATION};
@@ -20,6 +18,7 @@ use hyper::http::request::Builder;
 use hyper::{Method, Request, Response, Uri};
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
+use squall_collections::SortedMap;
 use squall_node::{Refusal, code};
 
 use crate::{Target, indeterminate_error, parse_stored_value, refusal, unavailable_error};
@@ -36,7 +35,7 @@ type Address = (usize, u16);
 /// Keep-alive connections to a session's node, and to the nodes that it redirects to.
 pub(crate) struct HttpClient {
     pub(crate) target: Target,
-    idle: BTreeMap<Address, SendRequest<String>>,
+    idle: SortedMap<Address, SendRequest<String>>,
     /// The status and the path of the latest request, if it has had a response.
     last_status: Option<(u16, String)>,
     /// Whether a redirect has led to the latest request.
@@ -45,7 +44,7 @@ pub(crate) struct HttpClient {
 
 impl HttpClient {
     pub(crate) const fn new(target: Target) -> Self {
-        Self { target, idle: BTreeMap::new(), last_status: None, was_redirected: false }
+        Self { target, idle: SortedMap::new(), last_status: None, was_redirected: false }
     }
 
     /// Sends a request. Returns the status, and the body as JSON or else as a string.

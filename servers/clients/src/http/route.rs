@@ -1,10 +1,9 @@
 //! One request of a mapping: how it is written in a cluster file, and how it is filled in.
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use hyper::header::{CONTENT_TYPE, HeaderName};
 use hyper::{Method, Request};
 use serde_json::{Value, json};
+use squall_collections::{SortedMap, SortedSet};
 use squall_config::{Entry, Error, template};
 use squall_node::{Refusal, code};
 use squall_terminal::suggestions::unknown_name_message;
@@ -31,11 +30,11 @@ pub(super) struct Route {
     pub(super) page: Option<String>,
     pub(super) headers: Vec<(HeaderName, String)>,
     pub(super) body: BodyTemplate,
-    pub(super) statuses: BTreeMap<u16, Vec<StatusCase>>,
+    pub(super) statuses: SortedMap<u16, Vec<StatusCase>>,
     /// Whether the request type is the cluster file's own, whose results are recorded unchanged.
     pub(super) is_custom: bool,
     /// The names in its placeholders.
-    pub(super) placeholders: BTreeSet<String>,
+    pub(super) placeholders: SortedSet<String>,
 }
 
 /// The template of a request body.
@@ -52,9 +51,9 @@ pub(super) struct References {
     /// Whether [`USER`] is defined.
     pub(super) has_users: bool,
     /// The value of each `env.NAME`.
-    pub(super) variables: BTreeMap<String, String>,
+    pub(super) variables: SortedMap<String, String>,
     /// The names of the values from earlier responses, such as `cookie.csrftoken`.
-    pub(super) earlier: BTreeSet<String>,
+    pub(super) earlier: SortedSet<String>,
 }
 
 impl References {
@@ -109,9 +108,9 @@ impl Route {
             page,
             headers: Vec::new(),
             body: BodyTemplate::Text(String::new()),
-            statuses: BTreeMap::new(),
+            statuses: SortedMap::new(),
             is_custom: function.is_custom,
-            placeholders: BTreeSet::new(),
+            placeholders: SortedSet::new(),
         };
 
         let fields = [function.inputs, function.optional_inputs].concat();

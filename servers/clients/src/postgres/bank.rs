@@ -2,6 +2,7 @@
 //! computes new ones, and writes them back without locking the rows first.
 
 use serde_json::{Value, json};
+use squall_collections::sort;
 use squall_node::{Refusal, code};
 use tokio_postgres::Client;
 
@@ -56,7 +57,7 @@ pub(super) async fn execute(
         updates.push((account_key(prefix, account), balance));
     }
     // A fixed order prevents deadlocks.
-    updates.sort();
+    sort::ascending(&mut updates);
     for (key, balance) in updates {
         query(client, &format!("UPDATE squall SET value = '{balance}' WHERE key = {key}")).await?;
     }

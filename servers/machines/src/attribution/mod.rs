@@ -12,8 +12,7 @@ mod rules;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_kernel::CallEffect;
 
 use crate::SourceLine;
@@ -157,12 +156,12 @@ pub(crate) struct Tracker {
     /// The timelines, by the numbers of their strands.
     timelines: Vec<Timeline>,
     /// The number of each process's strands.
-    numbers: BTreeMap<(u32, StrandId), usize>,
+    numbers: SortedMap<(u32, StrandId), usize>,
     /// The latest request at each end, and at each process's file descriptors.
-    by_end: BTreeMap<u64, usize>,
-    by_descriptor: BTreeMap<(u32, u32), usize>,
+    by_end: SortedMap<u64, usize>,
+    by_descriptor: SortedMap<(u32, u32), usize>,
     /// The client at each end, and the time of its latest data.
-    clients: BTreeMap<u64, (String, u64)>,
+    clients: SortedMap<u64, (String, u64)>,
 }
 
 impl Strand {

@@ -3,10 +3,10 @@
 //! Every machine joins each subnet in which some service has a static address, so that all can
 //! reach it. A host name refers to the machine's own static address, if it has one.
 
-use std::collections::BTreeSet;
 use std::net::Ipv4Addr;
 
 use serde_json::Value;
+use squall_collections::SortedSet;
 use squall_compose::{array_items, object_fields};
 
 use super::file::ComposeFile;
@@ -43,11 +43,11 @@ impl ComposeFile {
     pub(crate) fn assign_addresses(&self) -> Result<Vec<Vec<Address>>, String> {
         let of_services = self.services.iter().map(|it| self.static_addresses(&it.name));
         let mut all: Vec<_> = of_services.chain([Vec::new()]).collect();
-        let mut taken = BTreeSet::new();
+        let mut taken = SortedSet::new();
         if let Some(twice) = all.iter().flatten().find(|it| !taken.insert(it.ip)) {
             return Err(format!("two services have the address {}", twice.ip));
         }
-        let subnets: BTreeSet<_> =
+        let subnets: SortedSet<_> =
             all.iter().flatten().map(|it| (network_bits(*it), it.prefix)).collect();
         for (machine, own) in all.iter_mut().enumerate() {
             for &(network, prefix) in &subnets {

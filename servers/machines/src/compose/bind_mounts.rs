@@ -6,6 +6,7 @@ use std::os::unix::fs::{MetadataExt, lchown, symlink};
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
+use squall_collections::sort;
 
 /// Maximum size of the files in one bind mount. A larger one is refused.
 const BYTES_MAX: u64 = 2 << 30;
@@ -49,7 +50,7 @@ impl MountCopies {
         let copied =
             all.filter(|(it, is_writable)| (*is_writable || !it.exists()) && !is_system_path(it));
         let mut sources: Vec<_> = copied.map(|(source, _)| source).collect();
-        sources.sort();
+        sort::ascending(&mut sources);
         sources.dedup_by(|inner, outer| inner.starts_with(outer));
         Self { sources, dir }
     }

@@ -1,10 +1,10 @@
 //! Combines each service with its image, for a simulation.
 
-use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use serde_json::{Value, json};
+use squall_collections::SortedSet;
 use squall_compose::{Variables, array_items, object_fields, scalar_text, warn_once};
 use squall_images::{Image, ImageRequest, ImageSources, resolve_in_root};
 use squall_kernel::{Config, Container, Mount};
@@ -162,7 +162,7 @@ fn describe_process(
         parse_signal(&signal).ok_or_else(|| format!("has the unknown stop signal {signal}"))?;
 
     let mut names = service.aliases.clone();
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     names.retain(|name| seen.insert(name.to_lowercase()));
 
     let (mut container, home) = look_up_user(&setting("user", "User"), &image.root)?;

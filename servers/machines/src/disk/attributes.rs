@@ -1,19 +1,19 @@
 //! Extended attributes, which become durable when their file or directory is synced.
 
-use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::os::unix::ffi::OsStrExt;
 
 use crate::disk::types::Errno;
 use nix::libc::{XATTR_CREATE, XATTR_REPLACE};
+use squall_collections::SortedMap;
 
 /// The space for the attributes of one inode. ext4 has one block.
 const BYTES_MAX: usize = 4_096;
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct ExtendedAttributes {
-    current: BTreeMap<OsString, Vec<u8>>,
-    durable: BTreeMap<OsString, Vec<u8>>,
+    current: SortedMap<OsString, Vec<u8>>,
+    durable: SortedMap<OsString, Vec<u8>>,
 }
 
 impl ExtendedAttributes {

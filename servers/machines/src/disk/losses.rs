@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::path::{Path, PathBuf};
 
 use crate::disk::types::{FileType, INodeNo};
+use squall_collections::sort;
 
 use super::tree::Tree;
 
@@ -21,7 +22,7 @@ impl Tree {
     /// Compares this tree with the one after a power loss. The newest files come first.
     pub(crate) fn describe_losses(&self, after: &Self) -> Vec<String> {
         let mut inodes = Vec::from_iter(self.inodes.keys().copied());
-        inodes.sort_by_key(|ino| (self.relative_path(*ino).is_none(), Reverse(*ino)));
+        sort::by_key(&mut inodes, |ino| (self.relative_path(*ino).is_none(), Reverse(*ino)));
         let of_inode = |ino| [self.lost_name(after, ino), self.lost_bytes(after, ino)];
         let mut losses: Vec<String> = inodes.into_iter().flat_map(of_inode).flatten().collect();
         if losses.len() > LOSSES_MAX {

@@ -4,7 +4,7 @@
 //! syncing a new file also saves its name. A rename is atomic: all names of an inode are saved
 //! together, along with those of any inode that they displace.
 
-use std::collections::BTreeSet;
+use squall_collections::SortedSet;
 
 use crate::disk::types::{FileType, INodeNo};
 
@@ -36,7 +36,7 @@ impl Tree {
     }
 
     pub(super) fn persist_names(&mut self, mut pending: Vec<INodeNo>) {
-        let mut visited = BTreeSet::new();
+        let mut visited = SortedSet::new();
         while let Some(ino) = pending.pop() {
             let Some(inode) = self.inodes.get_mut(&ino).filter(|_| visited.insert(ino)) else {
                 continue;

@@ -1,10 +1,10 @@
 //! The inodes and directories of a disk.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::{OsStr, OsString};
 use std::time::SystemTime;
 
 use crate::disk::types::{Errno, FileAttr, FileType, INodeNo};
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::Random;
 
 use super::CAPACITY_BYTES;
@@ -19,17 +19,17 @@ pub(crate) struct Inode {
     /// A file's data, or a symbolic link's target.
     pub(crate) contents: FileContents,
     pub(crate) xattrs: ExtendedAttributes,
-    pub(crate) children: BTreeMap<OsString, INodeNo>,
-    pub(crate) durable_children: BTreeMap<OsString, INodeNo>,
+    pub(crate) children: SortedMap<OsString, INodeNo>,
+    pub(crate) durable_children: SortedMap<OsString, INodeNo>,
     /// The inodes that have entered or left this directory since its last sync.
-    pub(crate) changed: BTreeSet<INodeNo>,
+    pub(crate) changed: SortedSet<INodeNo>,
     /// The directory and name of each of its links.
-    pub(crate) links: BTreeSet<(INodeNo, OsString)>,
-    pub(crate) durable_links: BTreeSet<(INodeNo, OsString)>,
+    pub(crate) links: SortedSet<(INodeNo, OsString)>,
+    pub(crate) durable_links: SortedSet<(INodeNo, OsString)>,
     /// Whether it has been deleted, and is no longer open.
     pub(crate) is_forgotten: bool,
     /// The threads whose next `fsync` only completes a synchronous write.
-    synchronous_writers: BTreeSet<u32>,
+    synchronous_writers: SortedSet<u32>,
 }
 
 impl Inode {
@@ -40,20 +40,20 @@ impl Inode {
             modified: SystemTime::now(),
             contents: FileContents::default(),
             xattrs: ExtendedAttributes::default(),
-            children: BTreeMap::new(),
-            durable_children: BTreeMap::new(),
-            changed: BTreeSet::new(),
-            links: BTreeSet::new(),
-            durable_links: BTreeSet::new(),
+            children: SortedMap::new(),
+            durable_children: SortedMap::new(),
+            changed: SortedSet::new(),
+            links: SortedSet::new(),
+            durable_links: SortedSet::new(),
             is_forgotten: false,
-            synchronous_writers: BTreeSet::new(),
+            synchronous_writers: SortedSet::new(),
         }
     }
 }
 
 #[derive(Clone, Debug)]
 pub(crate) struct Tree {
-    pub(crate) inodes: BTreeMap<INodeNo, Inode>,
+    pub(crate) inodes: SortedMap<INodeNo, Inode>,
     last_ino: u64,
     /// The number of bytes stored in all files.
     pub(crate) used_bytes: u64,

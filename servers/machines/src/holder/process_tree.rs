@@ -1,17 +1,17 @@
 //! Finds the descendants of a process.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::process::Command;
 
 use nix::unistd::Pid;
+use squall_collections::SortedMap;
 
 use crate::sockets::read_output;
 
 /// Returns all descendants of a process.
 pub(super) fn descendants(ancestor: Pid) -> Vec<Pid> {
     let parents = if cfg!(target_os = "linux") { parents_from_procfs() } else { parents_from_ps() };
-    let mut children: BTreeMap<Pid, Vec<Pid>> = BTreeMap::new();
+    let mut children: SortedMap<Pid, Vec<Pid>> = SortedMap::new();
     for (pid, parent) in parents {
         children.entry(Pid::from_raw(parent)).or_default().push(Pid::from_raw(pid));
     }

@@ -1,6 +1,5 @@
 //! Starts, signals and reaps the processes of a machine.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
 use std::io;
 use std::os::fd::OwnedFd;
@@ -16,6 +15,7 @@ use nix::sys::signal::{Signal, kill, killpg};
 use nix::sys::wait::{WaitPidFlag, WaitStatus, waitpid};
 use nix::unistd::{Pid, getpid};
 use serde_json::{Value, json};
+use squall_collections::{SortedMap, SortedSet};
 use squall_world::LockedSpawn;
 
 use super::process_tree::descendants;
@@ -46,10 +46,10 @@ pub(super) struct Supervisor {
     power: PowerSwitch,
     /// Whether this is process 1 of a PID namespace that contains only the machine's processes.
     is_init: bool,
-    running: BTreeMap<Pid, ProcessPurpose>,
+    running: SortedMap<Pid, ProcessPurpose>,
     /// The process groups that may still have members.
-    groups: BTreeSet<Pid>,
-    logs: BTreeMap<PathBuf, File>,
+    groups: SortedSet<Pid>,
+    logs: SortedMap<PathBuf, File>,
 }
 
 impl Supervisor {
@@ -66,9 +66,9 @@ impl Supervisor {
             disk,
             power,
             is_init,
-            running: BTreeMap::new(),
-            groups: BTreeSet::new(),
-            logs: BTreeMap::new(),
+            running: SortedMap::new(),
+            groups: SortedSet::new(),
+            logs: SortedMap::new(),
         }
     }
 

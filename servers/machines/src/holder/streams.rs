@@ -2,7 +2,6 @@
 //!
 //! Each stream has its own writer thread, so that a paused server cannot block the holder.
 
-use std::collections::BTreeMap;
 use std::io::{self, Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpStream};
 use std::os::unix::net::UnixStream;
@@ -11,6 +10,7 @@ use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::thread;
 use std::time::Duration;
 
+use squall_collections::SortedMap;
 use squall_world::with_spawn_lock;
 
 use super::send_frame;
@@ -22,7 +22,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 const BACKLOG_MAX: usize = 4_096;
 
 #[derive(Default)]
-pub(super) struct Streams(BTreeMap<u32, SyncSender<Vec<u8>>>);
+pub(super) struct Streams(SortedMap<u32, SyncSender<Vec<u8>>>);
 
 impl Streams {
     fn add(&mut self, id: u32) -> Receiver<Vec<u8>> {

@@ -1,8 +1,7 @@
 //! Records what the nodes of a saved run send, log and write, so that a finding can be explained.
 
-use std::collections::BTreeMap;
-
 use serde::Serialize;
+use squall_collections::SortedMap;
 use squall_history::observations::Observation;
 use squall_kernel::{DiskEvent, Frame, SDK_STREAMS, Segment};
 use squall_traffic::{SqliteStatement, Transfer};
@@ -120,9 +119,9 @@ pub(super) struct Recorder {
     pub(super) list: Vec<Activity>,
     bytes: usize,
     /// The current burst of each connection.
-    bursts: BTreeMap<u64, Burst>,
+    bursts: SortedMap<u64, Burst>,
     /// The path of each node's open files.
-    paths: BTreeMap<(usize, u64), String>,
+    paths: SortedMap<(usize, u64), String>,
     reads: usize,
     is_under_load: bool,
     /// The length of `list` when the load began.
@@ -318,7 +317,7 @@ impl Recorder {
             DiskEvent::Close { file } => return drop(self.paths.remove(&(node, *file))),
             DiskEvent::Rename { from, to, .. } => {
                 let [from, to] = [from, to].map(|path| display(path));
-                for (_, path) in self.paths.range_mut((node, 0)..=(node, u64::MAX)) {
+                for (_, path) in self.paths.iter_mut().filter(|((owner, _), _)| *owner == node) {
                     if *path == from {
                         path.clone_from(&to);
                     }

@@ -2,7 +2,6 @@
 //!
 //! `disk/view/` in `squall-kernel` describes the upper tree that is read here.
 
-use std::collections::BTreeSet;
 use std::fs::{self, File, Metadata};
 use std::io::{self, BufRead, BufReader};
 use std::os::unix::fs::MetadataExt;
@@ -10,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
+use squall_collections::{SortedSet, sort};
 use squall_kernel::{LOWER_LINK, TEMP_DIRS, UPPER_DIR, WHITEOUTS_DIR};
 use tempfile::TempDir;
 
@@ -31,7 +31,7 @@ pub struct ChangedFiles {
     dir: Arc<PrivateDir>,
     /// It has only the root and the mounts.
     environment: Environment,
-    tracked_paths: BTreeSet<PathBuf>,
+    tracked_paths: SortedSet<PathBuf>,
 }
 
 /// One difference between the view and the real files.
@@ -103,10 +103,10 @@ impl ChangedFiles {
             mounts: environment.mounts.clone(),
             ..Environment::default()
         };
-        Self { dir, environment, tracked_paths: BTreeSet::new() }
+        Self { dir, environment, tracked_paths: SortedSet::new() }
     }
 
-    pub(super) fn with_tracked_paths(self, tracked_paths: BTreeSet<PathBuf>) -> Self {
+    pub(super) fn with_tracked_paths(self, tracked_paths: SortedSet<PathBuf>) -> Self {
         Self { tracked_paths, ..self }
     }
 
@@ -124,7 +124,7 @@ impl ChangedFiles {
                 }
             }
         }
-        changes.sort_by(|first, second| first.path.cmp(&second.path));
+        sort::by(&mut changes, |first, second| first.path.cmp(&second.path));
         changes
     }
 
@@ -236,7 +236,7 @@ fn is_temp_dir(path: &Path) -> bool {
 }
 
 /// Returns the names in a directory, or nothing if it cannot be read.
-fn sorted_names(directory: &Path) -> BTreeSet<PathBuf> {
+fn sorted_names(directory: &Path) -> SortedSet<PathBuf> {
     let entries = fs::read_dir(directory).into_iter().flatten().flatten();
     entries.map(|entry| entry.file_name().into()).collect()
 }

@@ -5,6 +5,7 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use squall_collections::sort;
 use squall_history::observations::ObservationLog;
 use squall_kernel::{Command, Config, Mount};
 
@@ -69,7 +70,7 @@ impl Environment {
     pub fn inherit() -> Self {
         let is_kept = |(name, _): &(OsString, OsString)| !Self::is_volatile(name);
         let mut variables: Vec<_> = std::env::vars_os().filter(is_kept).collect();
-        variables.sort();
+        sort::ascending(&mut variables);
         Self { variables, ..Self::default() }
     }
 

@@ -1,7 +1,7 @@
 //! Follows the changes to a simulated machine's data, so that a power loss can undo those that are
 //! not durable. The machine works on real files, which are then replaced.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs::{self, File, Permissions};
 use std::io;
@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use nix::errno::Errno;
 use nix::sys::stat::Mode;
 use nix::unistd::{Whence, lseek, mkfifo};
+use squall_collections::{SortedMap, SortedSet};
 use squall_kernel::{DiskEvent, Frame};
 
 use crate::disk::tree::Tree;
@@ -35,14 +36,14 @@ pub(super) struct Mirror {
     dir: PathBuf,
     tree: Tree,
     /// The inode of each open file.
-    open: BTreeMap<u64, INodeNo>,
+    open: SortedMap<u64, INodeNo>,
     /// The files that can change through a mapping, and those of them that this turn has synced.
-    mapped: BTreeSet<INodeNo>,
-    synced: BTreeSet<INodeNo>,
+    mapped: SortedSet<INodeNo>,
+    synced: SortedSet<INodeNo>,
     /// The byte ranges of mapped files that this turn has synced.
     synced_ranges: Vec<(INodeNo, Range<u64>)>,
     /// The inode and the modification time for each inode number that programs see.
-    numbers: BTreeMap<u64, (INodeNo, u64)>,
+    numbers: SortedMap<u64, (INodeNo, u64)>,
     last_written: Option<INodeNo>,
     /// Whether anything has been written since the load began.
     has_writes: bool,
@@ -55,11 +56,11 @@ impl Mirror {
         Self {
             dir,
             tree: Tree::new(),
-            open: BTreeMap::new(),
-            mapped: BTreeSet::new(),
-            synced: BTreeSet::new(),
+            open: SortedMap::new(),
+            mapped: SortedSet::new(),
+            synced: SortedSet::new(),
             synced_ranges: Vec::new(),
-            numbers: BTreeMap::new(),
+            numbers: SortedMap::new(),
             last_written: None,
             has_writes: false,
             is_lost: false,
@@ -184,7 +185,9 @@ impl Mirror {
                 return Some(());
             }
             _ => {
-                self.synced.extend(self.mapped.get(&ino));
+                if self.mapped.contains(&ino) {
+                    self.synced.insert(ino);
+                }
                 return tree.sync(ino, THREAD).ok();
             }
         }
@@ -302,7 +305,7 @@ impl Mirror {
             let path = entry?.path();
             fs::remove_file(&path).or_else(|_| fs::remove_dir_all(&path))?;
         }
-        self.write_out(INodeNo::ROOT, &self.dir, &mut BTreeMap::new()).map(|()| self.has_writes)
+        self.write_out(INodeNo::ROOT, &self.dir, &mut SortedMap::new()).map(|()| self.has_writes)
     }
 
     /// Makes `files` the whole, durable contents. A path that ends with a slash is a directory.
@@ -341,7 +344,7 @@ impl Mirror {
         &self,
         directory: INodeNo,
         at: &Path,
-        written: &mut BTreeMap<INodeNo, PathBuf>,
+        written: &mut SortedMap<INodeNo, PathBuf>,
     ) -> io::Result<()> {
         for (name, ino) in &self.tree.inodes[&directory].children {
             let (path, inode) = (at.join(name), &self.tree.inodes[ino]);

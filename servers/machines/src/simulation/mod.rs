@@ -28,7 +28,6 @@ mod variations;
 mod volumes;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsString;
 use std::fs::File;
 use std::io::{self, BufWriter, Write};
@@ -39,6 +38,7 @@ use std::rc::{Rc, Weak};
 use std::sync::Arc;
 use std::time::Duration;
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_history::observations::Observation;
 use squall_kernel::{Config, Frame, MISSING_SERVICES, NEVER, SDK_STREAMS, TURN_NS, Turn};
 use squall_node::{Random, draw_key, hash_bytes};
@@ -143,11 +143,11 @@ struct State {
     /// Whether that failure is a limit on the files.
     is_over_quota: bool,
     /// The paths that the guest has changed, while [`Simulation::track_guest_changes`] is on.
-    guest_changes: Option<BTreeSet<PathBuf>>,
-    missing_features: BTreeSet<String>,
+    guest_changes: Option<SortedSet<PathBuf>>,
+    missing_features: SortedSet<String>,
     environment: Environment,
     /// The installed files that have been read, each with whether it was executed.
-    files_read: BTreeMap<Vec<u8>, bool>,
+    files_read: SortedMap<Vec<u8>, bool>,
     call_log: Option<BufWriter<File>>,
 }
 
@@ -156,16 +156,16 @@ struct Machine {
     /// The frames for its next turn.
     inbox: Vec<Frame>,
     /// The latest change of another machine to each file. These alone cause no turn.
-    view_changes: BTreeMap<Vec<u8>, (u64, u64)>,
+    view_changes: SortedMap<Vec<u8>, (u64, u64)>,
     /// The change times of those files, by inode number, unless they are modification times.
-    change_times: BTreeMap<u64, u64>,
+    change_times: SortedMap<u64, u64>,
     locks: Locks,
     container: ContainerState,
     /// When it needs a turn even without input, in ms.
     deadline: u64,
     wall_offset: u64,
     has_read_clock: bool,
-    commands: BTreeMap<u32, Running>,
+    commands: SortedMap<u32, Running>,
     last_command: u32,
     /// The file operation at which it has stopped, as it was asked to.
     stopped_after: Option<String>,
@@ -186,14 +186,14 @@ impl Machine {
         Self {
             name,
             inbox: Vec::new(),
-            view_changes: BTreeMap::new(),
-            change_times: BTreeMap::new(),
+            view_changes: SortedMap::new(),
+            change_times: SortedMap::new(),
             locks: Locks::default(),
             container: ContainerState::default(),
             deadline: 0,
             wall_offset,
             has_read_clock: false,
-            commands: BTreeMap::new(),
+            commands: SortedMap::new(),
             last_command: 0,
             stalled: None,
             power_losses: 0,
@@ -293,9 +293,9 @@ impl Simulation {
             failure: None,
             is_over_quota: false,
             guest_changes: None,
-            missing_features: BTreeSet::new(),
+            missing_features: SortedSet::new(),
             environment,
-            files_read: BTreeMap::new(),
+            files_read: SortedMap::new(),
             call_log: call_log.transpose()?.map(BufWriter::new),
         };
         let (state, has_input) = (RefCell::new(state), Rc::new(Notify::new()));

@@ -4,10 +4,11 @@
 //! retransmitted with exponential backoff, and holds up those behind it. Datagrams can be lost,
 //! duplicated and reordered.
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::VecDeque;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::time::Duration;
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_kernel::{Frame, NEVER, Segment};
 use tokio::sync::mpsc::UnboundedSender;
 
@@ -28,12 +29,12 @@ pub(super) struct Network {
     pub(super) addresses: Addresses,
     links: Links,
     /// The route to each end of each open connection.
-    routes: BTreeMap<u64, Route>,
+    routes: SortedMap<u64, Route>,
     /// What happens next, by its time and a sequence number.
-    agenda: BTreeMap<(u64, u64), Item>,
+    agenda: SortedMap<(u64, u64), Item>,
     scheduled: u64,
     /// The machines that have lost power.
-    pub(super) dark: BTreeSet<usize>,
+    pub(super) dark: SortedSet<usize>,
     pub(super) events: Vec<Event>,
     pub(super) variations: ActiveVariations,
     pub(super) includes_guest: bool,

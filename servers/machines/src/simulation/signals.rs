@@ -1,7 +1,6 @@
 //! Collects the distinct things that the nodes do under load, for a hunt to build on.
 
-use std::collections::BTreeSet;
-
+use squall_collections::SortedSet;
 use squall_kernel::mask_numbers;
 use squall_node::hash_bytes;
 use squall_world::variations::{Signal, SignalKind};
@@ -16,14 +15,14 @@ pub(super) struct Signals {
     pub(super) load_started_ms: u64,
     pub(super) list: Vec<Signal>,
     /// The hashes of the texts since the last reseed. Without one, nothing is collected.
-    seen: Option<BTreeSet<u64>>,
+    seen: Option<SortedSet<u64>>,
     /// Whether the latest signal was new, and so is the last of `list`.
     has_kept_latest: bool,
 }
 
 impl Signals {
     pub(super) fn report_all_again(&mut self) {
-        self.seen = Some(BTreeSet::new());
+        self.seen = Some(SortedSet::new());
     }
 
     pub(super) fn add_log(&mut self, now_ms: u64, node: usize, bytes: &[u8]) {

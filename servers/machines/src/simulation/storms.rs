@@ -4,9 +4,10 @@
 //! counts for little. A *streak* is a series of messages between two nodes without a pause. Both
 //! depend only on the frames, so a storm ends every replay at the same point, on any engine.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::rc::Rc;
 
+use squall_collections::SortedMap;
 use squall_kernel::{Frame, Segment};
 use squall_node::{hash_bytes, mix};
 use tokio::sync::Notify;
@@ -58,7 +59,7 @@ pub struct Storm {
 pub(super) struct StormDetector {
     /// Without one, nothing is counted.
     limit: Option<StormLimit>,
-    streaks: BTreeMap<[usize; 2], Streak>,
+    streaks: SortedMap<[usize; 2], Streak>,
     responses: u64,
     /// The time and the stream end of the latest response, which may have several segments.
     last_response: (u64, u64),
@@ -76,7 +77,7 @@ struct Streak {
     /// The hashes of the latest messages. The last one may be incomplete.
     recent: VecDeque<u64>,
     /// The time of the latest message on each connection.
-    connections: BTreeMap<u64, u64>,
+    connections: SortedMap<u64, u64>,
     /// The messages that followed a pause of their own connection. Many workers that each poll on
     /// a timer leave no pause between the nodes, but are not a loop.
     polls: u64,

@@ -1,6 +1,5 @@
 //! The real directories behind a simulated container's volumes and its writable layer.
 
-use std::collections::BTreeSet;
 use std::ffi::OsStr;
 use std::fs::{self, Permissions};
 use std::io;
@@ -8,6 +7,7 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::os::unix::fs::{MetadataExt, PermissionsExt, symlink};
 use std::path::{Path, PathBuf};
 
+use squall_collections::SortedSet;
 use squall_kernel::{Config, DiskEvent, Frame, INITIAL_INODES, WHITEOUTS_DIR};
 use squall_node::hash_bytes;
 
@@ -32,7 +32,7 @@ pub(super) fn discard_layer(layer: &Path) -> io::Result<Vec<PathBuf>> {
         return Ok(Vec::new());
     }
 
-    let mut files = BTreeSet::new();
+    let mut files = SortedSet::new();
     let mut pending = vec![PathBuf::new()];
     while let Some(directory) = pending.pop() {
         for entry in layer.join(&directory).read_dir().into_iter().flatten().flatten() {
@@ -51,7 +51,7 @@ pub(super) fn discard_layer(layer: &Path) -> io::Result<Vec<PathBuf>> {
 }
 
 /// Derives an inode number from a path, so that an unrelated new file does not change a run.
-fn assign_inode(path: &[u8], used: &mut BTreeSet<u64>) -> u64 {
+fn assign_inode(path: &[u8], used: &mut SortedSet<u64>) -> u64 {
     let count = INITIAL_INODES.end - INITIAL_INODES.start;
     let mut offset = hash_bytes(path) % count;
     while !used.insert(offset) {
@@ -76,7 +76,7 @@ pub(super) fn fill_disks(
     }
 
     let keeps_times = config.container.is_some();
-    let mut used = BTreeSet::new();
+    let mut used = SortedSet::new();
     let mut frames = Vec::new();
     while let Some((original, name)) = pending.pop() {
         let metadata = original.symlink_metadata()?;
@@ -92,7 +92,7 @@ pub(super) fn fill_disks(
 
             // The order of creation decides which changes a power loss keeps.
             let entries = original.read_dir()?.map(|it| it.map(|it| it.file_name().into()));
-            let entries = entries.collect::<io::Result<BTreeSet<PathBuf>>>()?;
+            let entries = entries.collect::<io::Result<SortedSet<PathBuf>>>()?;
             pending.extend(entries.iter().map(|it| (original.join(it), name.join(it))));
         } else if metadata.is_symlink() {
             let target = original.read_link()?;

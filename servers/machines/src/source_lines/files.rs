@@ -1,12 +1,12 @@
 //! Finds the real source files behind the paths that a simulated program uses.
 
-use std::collections::BTreeMap;
 use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::ffi::OsStrExt;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
+use squall_collections::SortedMap;
 use squall_images::resolve_in_root;
 use squall_kernel::{Config, UPPER_DIR};
 
@@ -23,7 +23,7 @@ pub(crate) struct SourceFiles {
     /// The directory from which a service's image was built.
     build_context: Option<PathBuf>,
     /// The files that have been read, by their real paths.
-    texts: BTreeMap<PathBuf, Option<Arc<str>>>,
+    texts: SortedMap<PathBuf, Option<Arc<str>>>,
 }
 
 pub(super) fn to_path(bytes: &[u8]) -> &Path {
@@ -44,7 +44,7 @@ impl SourceFiles {
             trees.extend(volume.disk_contents.as_ref().map(|it| tree(&volume.target, it)));
         }
         trees.push(tree(b"/", &config.root));
-        Self { trees, build_context, texts: BTreeMap::new() }
+        Self { trees, build_context, texts: SortedMap::new() }
     }
 
     /// Returns the real path of a file. No link leads out of an image or a mount.

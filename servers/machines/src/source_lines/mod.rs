@@ -17,11 +17,11 @@ mod python;
 pub(crate) mod sqlite;
 mod unsupported;
 
-use std::collections::BTreeMap;
 use std::ops::Range;
 use std::path::Path;
 use std::sync::Arc;
 
+use squall_collections::SortedMap;
 use squall_kernel::{CallEffect, DiskEvent, EffectCounts, Segment};
 
 pub(crate) use self::files::SourceFiles;
@@ -117,7 +117,7 @@ impl Program {
 }
 
 /// The programs, by their real process and their executable.
-type Programs = BTreeMap<(u32, Vec<u8>), Option<Program>>;
+type Programs = SortedMap<(u32, Vec<u8>), Option<Program>>;
 
 fn find_program<'a>(
     programs: &'a mut Programs,
@@ -174,7 +174,7 @@ impl LineReader {
     pub(crate) fn new(files: SourceFiles) -> Self {
         Self {
             files,
-            programs: BTreeMap::new(),
+            programs: SortedMap::new(),
             calls: Vec::new(),
             reads: Vec::new(),
             matched: EffectCounts::default(),

@@ -1,12 +1,12 @@
 //! The memory of a real process, and the ELF files that it has mapped.
 
-use std::collections::BTreeMap;
 use std::fs::{self, File};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
 use object::read::elf::ElfFile64;
 use object::{LittleEndian, Object, ObjectSegment, ObjectSymbol};
+use squall_collections::SortedMap;
 
 /// A longer read fails, and a larger executable is not searched for symbols.
 const READ_BYTES_MAX: u64 = 64 << 20;
@@ -124,13 +124,13 @@ impl Mapping<'_> {
     }
 
     /// Returns the addresses of the file's variables whose names have one of these prefixes.
-    pub(super) fn variables(&self, prefixes: &[&str]) -> Option<BTreeMap<String, Range<u64>>> {
+    pub(super) fn variables(&self, prefixes: &[&str]) -> Option<SortedMap<String, Range<u64>>> {
         fs::metadata(self.path).ok().filter(|it| it.is_file() && it.len() <= FILE_BYTES_MAX)?;
         let contents = fs::read(self.path).ok()?;
         let file = ElfFile64::<LittleEndian>::parse(&*contents).ok()?;
         let bias = self.addresses.start.checked_sub(file.segments().next()?.address())?;
 
-        let mut variables = BTreeMap::new();
+        let mut variables = SortedMap::new();
         for symbol in file.dynamic_symbols().chain(file.symbols()) {
             if symbol.kind() == object::SymbolKind::Data
                 && symbol.is_definition()

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use serde::Deserialize;
 use serde_json::{Deserializer, Value};
+use squall_collections::SortedMap;
 use squall_traffic::describe_payload;
 
 /// A longer line is an error.
@@ -30,7 +31,7 @@ pub struct SdkRecords {
     /// The goals that have been met for the first time, until the caller takes them.
     pub(crate) new_goals: Vec<String>,
     ignored: Vec<String>,
-    partial_lines: BTreeMap<u64, Vec<u8>>,
+    partial_lines: SortedMap<u64, Vec<u8>>,
 }
 
 /// An `Always` assertion that was false, or an `Unreachable` one that was reached.

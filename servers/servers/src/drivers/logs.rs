@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use crate::logs::{MARKER_PREFIX, read_file_range};
+use squall_collections::sort;
 
 /// The number of bytes that are read from the end of a run's output.
 const OUTPUT_BYTES_MAX: u64 = 1 << 20;
@@ -41,6 +42,6 @@ pub fn last_driver_outputs(logs: &Path, driver: &str) -> Vec<String> {
         }
     }
 
-    lanes.sort_unstable();
+    sort::ascending(&mut lanes);
     lanes.into_iter().map(|lane| read_last_output(&log_path(logs, lane, driver))).collect()
 }

@@ -7,10 +7,10 @@ mod logs;
 mod output;
 
 use std::cell::{Cell, RefCell};
-use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
+use squall_collections::SortedMap;
 use squall_machines::{Change, LaunchSpec};
 use squall_node::{Random, draw_key};
 use squall_terminal::stop;
@@ -52,7 +52,7 @@ pub(crate) struct Drivers {
     is_killing: Cell<bool>,
     successes: Cell<u64>,
     /// The most tests that one run of each driver has skipped.
-    skipped_tests: RefCell<BTreeMap<String, u64>>,
+    skipped_tests: RefCell<SortedMap<String, u64>>,
     /// The first failure. No command starts after it.
     failure: RefCell<Option<Finding>>,
 }

@@ -5,8 +5,7 @@
 //!   excused status, or squall's own clients may have caused it.
 //! - Any other stack trace can only explain a status, since the application may have handled it.
 
-use std::collections::BTreeMap;
-
+use squall_collections::{SortedMap, sort};
 use squall_world::exception::stack_traces::{Scope, StackTrace};
 
 use super::{FailedRequest, FailureKind, LOG_DELAY_MS, Record};
@@ -121,7 +120,7 @@ pub(super) fn find_errors(record: &Record, has_warmed_up: bool) -> Vec<Applicati
         }
     }
 
-    errors.sort_by_key(|error| (error.trace.is_none(), error.time_ms()));
+    sort::by_key(&mut errors, |error| (error.trace.is_none(), error.time_ms()));
     errors
 }
 
@@ -140,14 +139,14 @@ fn collect_traces(record: &Record) -> Vec<LoggedTrace<'_>> {
         }));
     }
 
-    let mut frequencies: BTreeMap<String, usize> = BTreeMap::new();
+    let mut frequencies: SortedMap<String, usize> = SortedMap::new();
     for logged in &traces {
         *frequencies.entry(exception_name(logged.trace)).or_default() += 1;
     }
     for logged in &mut traces {
         logged.frequency = frequencies[&exception_name(logged.trace)];
     }
-    traces.sort_by_key(|logged| logged.trace.time_ms);
+    sort::by_key(&mut traces, |logged| logged.trace.time_ms);
     traces
 }
 

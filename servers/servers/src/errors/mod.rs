@@ -10,10 +10,10 @@ mod excerpts;
 mod rejections;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
 use squall_clients::HttpStatus;
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::{Refusal, code};
 use squall_world::exception::stack_traces::StackTraceScanner;
 use squall_world::operations::OperationSpec;
@@ -55,15 +55,15 @@ struct Record {
     /// The log of each node.
     logs: Vec<StackTraceScanner>,
     /// The names of the exceptions that were logged before the load.
-    boot_exceptions: BTreeSet<String>,
+    boot_exceptions: SortedSet<String>,
     /// The times at which squall closed connections, in ascending order.
     disconnects_ms: Vec<u64>,
     first_timeout_ms: Option<u64>,
     /// For each operation, the time at which its first successful request was sent.
-    first_success_ms: BTreeMap<String, u64>,
+    first_success_ms: SortedMap<String, u64>,
     /// The requests with a 5xx status or without any, in the order in which they ended.
     failures: Vec<FailedRequest>,
-    failure_counts: BTreeMap<FailureKind, usize>,
+    failure_counts: SortedMap<FailureKind, usize>,
     responses: u64,
     rejections: Rejections,
 }

@@ -1,8 +1,7 @@
 //! Detects an application that rejects every write, as it does if a CSRF token is missing.
 
-use std::collections::BTreeMap;
-
 use squall_clients::HttpStatus;
+use squall_collections::SortedMap;
 use squall_world::operations::OperationSpec;
 
 const FORBIDDEN: u64 = 403;
@@ -10,7 +9,7 @@ const FORBIDDEN: u64 = 403;
 /// For each operation that was sent, its latest status if all were 4xx statuses that the mapping
 /// lacks, and otherwise 0.
 #[derive(Default)]
-pub(super) struct Rejections(BTreeMap<String, u64>);
+pub(super) struct Rejections(SortedMap<String, u64>);
 
 impl Rejections {
     pub(super) fn record(&mut self, operation: &str, status: Option<&HttpStatus>) {

@@ -1,8 +1,7 @@
 //! The requests of a history that took effect, or may have.
 
-use std::collections::BTreeMap;
-
 use serde_json::Value;
+use squall_collections::SortedMap;
 use squall_world::operations::RESULT_KEY;
 
 pub(super) struct Call {
@@ -28,7 +27,7 @@ impl Call {
 /// Reads a history in the format that a check gets.
 pub(super) fn parse_calls(history: &str) -> Vec<Call> {
     let mut calls = Vec::new();
-    let mut pending = BTreeMap::new();
+    let mut pending = SortedMap::new();
     for mut event in history.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()) {
         // The events of faults have a name instead of a number.
         let Some(process) = event["process"].as_i64() else { continue };

@@ -6,10 +6,9 @@
 mod calls;
 mod rules;
 
-use std::collections::{BTreeMap, BTreeSet};
-
 use serde_json::{Value, json};
 use squall_clients::PROBE_CLIENT;
+use squall_collections::{SortedMap, SortedSet};
 use squall_node::code;
 
 use self::calls::{Call, parse_calls};
@@ -26,7 +25,7 @@ struct Tally {
     key: Vec<Value>,
     low: f64,
     high: f64,
-    successes: BTreeMap<String, u64>,
+    successes: SortedMap<String, u64>,
     unknown: u64,
 }
 
@@ -107,7 +106,7 @@ fn find_repetition(calls: &[Call], operation: &str, per: &[String]) -> Option<St
     let keys = successes.filter_map(|call| call.get_all(per));
     let entities = Vec::from_iter(keys.map(|key| describe_key(per, &key)));
 
-    let mut seen = BTreeSet::new();
+    let mut seen = SortedSet::new();
     let entity = entities.iter().find(|entity| !seen.insert(*entity))?;
     let count = entities.iter().filter(|other| *other == entity).count();
     Some(format!("{operation}{entity} succeeded {count} times, but may succeed only once"))
@@ -116,7 +115,7 @@ fn find_repetition(calls: &[Call], operation: &str, per: &[String]) -> Option<St
 /// Adds up the writes for each entity, in the order of their first use.
 fn tally_by_entity(rule: &ValueRule, calls: &[Call]) -> Result<Vec<Tally>, String> {
     let mut tallies: Vec<Tally> = Vec::new();
-    let mut indexes = BTreeMap::new();
+    let mut indexes = SortedMap::new();
     let mut unplaced = Tally::default();
     for call in calls {
         for writer in rule.writers.iter().filter(|writer| writer.operation == call.operation) {
@@ -189,7 +188,7 @@ fn judge(rule: &ValueRule, tally: &Tally, value: Option<&Value>) -> Result<Optio
 
     if rule.is_distinct {
         let items = value.as_array().ok_or_else(|| format!("needs a list in {name}"))?;
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         if let Some(item) = items.iter().find(|item| !seen.insert(item.to_string())) {
             return Ok(Some(format!("has {item} more than once")));
         }

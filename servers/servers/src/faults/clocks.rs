@@ -1,11 +1,11 @@
 //! Skews the servers' wall clocks. A drift is a series of small jumps.
 
-use std::collections::BTreeMap;
 use std::io;
 use std::rc::Rc;
 use std::time::Duration;
 
 use serde_json::Value;
+use squall_collections::SortedMap;
 use squall_machines::{Clock, Machines, Simulation};
 use squall_world::faults::FaultKind;
 use squall_world::{EventPlan, Plan};
@@ -17,7 +17,7 @@ use super::FaultEffects;
 const STARTUP_TIME: Duration = Duration::from_millis(300);
 
 /// The clocks of the nodes that the plan skews.
-pub(crate) struct Clocks(BTreeMap<usize, SkewedClock>);
+pub(crate) struct Clocks(SortedMap<usize, SkewedClock>);
 
 enum Source {
     Library(Clock),
@@ -27,7 +27,7 @@ enum Source {
 struct SkewedClock {
     clock: Source,
     /// The active faults, by id.
-    skews: BTreeMap<u64, Skew>,
+    skews: SortedMap<u64, Skew>,
     offset_us: i64,
     started: Instant,
 }
@@ -50,7 +50,7 @@ impl Clocks {
                 None => Source::Library(Clock::create(machines, node)?),
             };
             let started = Instant::now();
-            Ok((node, SkewedClock { clock, skews: BTreeMap::new(), offset_us: 0, started }))
+            Ok((node, SkewedClock { clock, skews: SortedMap::new(), offset_us: 0, started }))
         };
         (0..plan.nodes.len()).filter(is_skewed).map(create).collect::<Result<_, _>>().map(Self)
     }

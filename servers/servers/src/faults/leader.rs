@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use squall_clients::Protocol;
+use squall_collections::sort;
 use squall_world::EventPlan;
 use squall_world::faults::FaultKind;
 use tokio::task::spawn_local;
@@ -132,7 +133,9 @@ impl LeaderTracker {
             }
         }
         let claimants = &mut self.state().claimants;
-        found.sort_by_key(|name| claimants.iter().position(|it| it == name).unwrap_or(usize::MAX));
+        sort::by_key(&mut found, |name| {
+            claimants.iter().position(|it| it == name).unwrap_or(usize::MAX)
+        });
         *claimants = found;
         claimants.len()
     }

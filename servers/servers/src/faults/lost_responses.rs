@@ -1,8 +1,8 @@
 //! `lose-response`: a server executes a request and responds, but its client never learns of it.
 
 use std::cell::RefCell;
-use std::collections::BTreeSet;
 
+use squall_collections::SortedSet;
 use squall_node::{Random, Refusal, code};
 
 use super::FaultEffects;
@@ -12,7 +12,7 @@ const UNKNOWN_OUTCOME: u64 = 1_000;
 
 pub(crate) struct LostResponses {
     /// The node and the id of each active fault.
-    active: RefCell<BTreeSet<(usize, u64)>>,
+    active: RefCell<SortedSet<(usize, u64)>>,
     random: RefCell<Random>,
     pub(super) effects: FaultEffects,
 }

@@ -11,10 +11,10 @@ mod sent_commands;
 mod stalls;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
 use serde_json::Value;
+use squall_collections::{SortedMap, SortedSet};
 use squall_machines::{Change, Damage};
 use squall_node::draw_key;
 use squall_world::EventPlan;
@@ -31,7 +31,7 @@ const DOMAIN_DAMAGE: u64 = 0x6461_6d61_6765_0001;
 
 /// Whether each fault whose effect can be observed has had one, by the id of its event.
 #[derive(Clone, Default)]
-pub(crate) struct FaultEffects(Rc<RefCell<BTreeMap<u64, bool>>>);
+pub(crate) struct FaultEffects(Rc<RefCell<SortedMap<u64, bool>>>);
 
 impl FaultEffects {
     fn record(&self, id: u64, has_effect: bool) {
@@ -55,21 +55,21 @@ pub(crate) struct Nemesis {
     pub(crate) effects: FaultEffects,
     pub(crate) sent_commands: SentCommands,
     /// The containers that have done their job, and are never started again.
-    pub(crate) finished: BTreeSet<usize>,
+    pub(crate) finished: SortedSet<usize>,
     /// The nodes that a redeploy has stopped, until their next start.
-    redeployed: BTreeSet<usize>,
+    redeployed: SortedSet<usize>,
     /// The fault that began last, which causes the kills that follow.
     latest_fault: Option<EventPlan>,
 }
 
 impl Nemesis {
-    pub(crate) fn new(connector: Connector, clocks: Clocks, finished: BTreeSet<usize>) -> Self {
+    pub(crate) fn new(connector: Connector, clocks: Clocks, finished: SortedSet<usize>) -> Self {
         Self {
             logs: Rc::clone(connector.restarts.logs.get_or_init(|| Rc::new(Logs::new(&connector)))),
             effects: connector.lost_responses.effects.clone(),
             sent_commands: SentCommands::default(),
             latest_fault: None,
-            redeployed: BTreeSet::new(),
+            redeployed: SortedSet::new(),
             connector,
             clocks,
             finished,

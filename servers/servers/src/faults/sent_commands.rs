@@ -4,13 +4,13 @@
 //! node's queue, where it would delay a kill or a restart.
 
 use std::cell::Cell;
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Write;
 use std::rc::Rc;
 use std::time::Duration;
 
 use squall_clients::{MALFORMED_REPLY_CODE, PROBE_CLIENT};
+use squall_collections::SortedMap;
 use squall_world::faults::FaultKind;
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, spawn_local};
@@ -33,7 +33,7 @@ const RECOVERY_TIME_MAX: Duration = Duration::from_secs(15);
 /// The commands of a run, by the id of their event and by their node.
 #[derive(Default)]
 pub(crate) struct SentCommands {
-    running: BTreeMap<(u64, usize), Running>,
+    running: SortedMap<(u64, usize), Running>,
     healed_at: Option<Instant>,
 }
 

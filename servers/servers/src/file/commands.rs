@@ -1,7 +1,6 @@
 //! Reads the `commands` table, in which a cluster file defines its own faults.
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_config::{Entry, Error};
 
 use super::{ClientChoice, Script};
@@ -22,7 +21,7 @@ pub(crate) struct FaultCommand {
 pub(super) fn parse_fault_commands(
     settings: &Entry,
     client: &ClientChoice,
-) -> Result<BTreeMap<String, FaultCommand>, Error> {
+) -> Result<SortedMap<String, FaultCommand>, Error> {
     let all = settings.get("commands").map(Entry::table).transpose()?.unwrap_or_default();
     let command = |entry: &Entry| {
         let is_allowed = |c: char| c.is_ascii_alphanumeric() || "-_".contains(c);

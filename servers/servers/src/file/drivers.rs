@@ -4,6 +4,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use squall_collections::sort;
 use squall_config::{Entry, Error};
 use squall_machines::ComposeFile;
 use squall_terminal::out::quote_path;
@@ -142,7 +143,7 @@ fn read_template(entry: &Entry, directory: &Path) -> Result<Vec<Driver>, Error> 
     let files = dir.read_dir().map_err(|error| entry.error(format!("{TEMPLATE}: {error}")))?;
     let mut names = Vec::from_iter(files.flatten().flat_map(|it| it.file_name().into_string()));
     names.retain(|name| !dir.join(name).is_dir() && !name.ends_with('~'));
-    names.sort();
+    sort::ascending(&mut names);
     let mut list = Vec::new();
     for name in names {
         let Some((_, role)) = PREFIXES.iter().find(|(prefix, _)| name.starts_with(prefix)) else {

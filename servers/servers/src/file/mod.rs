@@ -10,11 +10,11 @@ mod other_formats;
 mod secrets;
 mod services;
 
-use std::collections::BTreeMap;
 use std::fs::File;
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
+use squall_collections::SortedMap;
 use squall_config::{Entry, Error};
 use squall_machines::{ComposeFile, Environment, Machine, SimulatedService, check_backend};
 use squall_terminal::exit::Failure;
@@ -91,7 +91,7 @@ pub struct ClusterFile {
     /// The path at which a node reports its status, for the page.
     pub(crate) status: Option<String>,
     /// The faults that the file defines, by name.
-    pub(crate) commands: BTreeMap<String, FaultCommand>,
+    pub(crate) commands: SortedMap<String, FaultCommand>,
     pub(crate) compose: Option<ComposeFile>,
     /// The service of each node, if a Compose file is simulated.
     pub(crate) services: Vec<SimulatedService>,

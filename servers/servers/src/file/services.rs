@@ -1,7 +1,6 @@
 //! Turns the services of a Compose file into nodes.
 
-use std::collections::BTreeSet;
-
+use squall_collections::{SortedSet, sort};
 use squall_config::{Entry, Error};
 use squall_machines::{ComposeFile, Machine, NODES_MAX, Service};
 use squall_terminal::suggestions::unknown_name_message;
@@ -29,7 +28,7 @@ pub(super) fn parse_services(
     let is_helper = |service: &Service| {
         service.is_job || service.is_on_demand || ignored.contains(&service.name)
     };
-    compose.services.sort_by_key(is_helper);
+    sort::by_key(&mut compose.services, is_helper);
     let given = settings.get("port").map(|port| port.number(1, u16::MAX)).transpose()?;
     let tested = || compose.services.iter().filter(|service| !is_helper(service));
     let is_listed = |port: &u16| tested().any(|service| service.ports.contains(port));
@@ -80,7 +79,7 @@ pub(super) fn parse_services(
     if nodes.iter().all(|node| node.machine.port.is_none()) {
         return Err(all.error("no service lists a port; name the clients' port as x-squall.port"));
     }
-    let images: BTreeSet<_> = tested().map(|service| compose.image(&service.name)).collect();
+    let images: SortedSet<_> = tested().map(|service| compose.image(&service.name)).collect();
     let guess = (images.len() > 1 && !guessed.is_empty()).then(|| {
         format!(
             "it is unclear which services are the servers, so clients connect to {}; to choose, \

@@ -3,11 +3,11 @@
 //! As in Compose, these apply only to the first start. A restart does not wait for anything.
 
 use std::cell::Cell;
-use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::rc::Rc;
 use std::time::Duration;
 
+use squall_collections::SortedSet;
 use squall_config::Error;
 use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, timeout};
@@ -51,7 +51,7 @@ impl StartOrder {
     }
 
     /// Returns the first node that can start now, given the jobs that have `finished`.
-    pub(crate) fn next(&self, finished: &BTreeSet<usize>) -> Option<usize> {
+    pub(crate) fn next(&self, finished: &SortedSet<usize>) -> Option<usize> {
         (0..self.stages.len()).find(|node| {
             self.stages[*node].get() == Stage::Waiting
                 && self.conditions_of(*node).iter().all(|goal| self.is_met(*goal, finished))
@@ -94,7 +94,10 @@ impl StartOrder {
     ///
     /// # Errors
     /// Describes a condition that has failed, and gives the log that explains it.
-    pub(crate) fn is_complete(&self, finished: &BTreeSet<usize>) -> Result<bool, (Error, PathBuf)> {
+    pub(crate) fn is_complete(
+        &self,
+        finished: &SortedSet<usize>,
+    ) -> Result<bool, (Error, PathBuf)> {
         let Connector { config, machines, .. } = &self.connector;
         let limit = Duration::from_millis(config.plan.knobs.clients.init_timeout_ms.unwrap_or(0));
 
@@ -130,7 +133,7 @@ impl StartOrder {
     }
 
     /// Describes the first unmet condition of a node that has started.
-    pub(crate) fn describe_wait(&self, finished: &BTreeSet<usize>) -> Option<String> {
+    pub(crate) fn describe_wait(&self, finished: &SortedSet<usize>) -> Option<String> {
         let (node, condition) = self.goals.iter().copied().find(|goal| {
             self.stages[goal.0].get() != Stage::Waiting && !self.is_met(*goal, finished)
         })?;
@@ -150,7 +153,7 @@ impl StartOrder {
         conditions
     }
 
-    fn is_met(&self, (node, condition): (usize, Condition), finished: &BTreeSet<usize>) -> bool {
+    fn is_met(&self, (node, condition): (usize, Condition), finished: &SortedSet<usize>) -> bool {
         match condition {
             Condition::Started => self.stages[node].get() != Stage::Waiting,
             Condition::Healthy => self.stages[node].get() == Stage::Healthy,

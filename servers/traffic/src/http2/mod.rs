@@ -9,7 +9,7 @@ mod grpc;
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use squall_collections::SortedMap;
 
 use self::body::Body;
 use self::frames::{Frame, FrameReader, SETTINGS};
@@ -24,7 +24,7 @@ const STREAMS_MAX: usize = 16_384;
 pub(super) struct Http2 {
     /// The reader of the responses, and that of the requests.
     readers: [FrameReader; 2],
-    streams: BTreeMap<u32, Stream>,
+    streams: SortedMap<u32, Stream>,
     has_preface: bool,
     /// Whether data was skipped. The header tables depend on everything that was sent.
     is_lost: bool,

@@ -11,8 +11,10 @@ mod tests;
 mod values;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::rc::Rc;
+
+use squall_collections::SortedMap;
 
 use self::statements::Statement;
 use self::values::Packet;
@@ -59,7 +61,7 @@ pub(super) struct Mysql {
     /// The capabilities of the server, and those of the client.
     offered: Option<u64>,
     requested: Option<u64>,
-    statements: BTreeMap<u64, SharedStatement>,
+    statements: SortedMap<u64, SharedStatement>,
     awaited: VecDeque<Awaited>,
     /// The server's latest status flags.
     status: u64,

@@ -13,11 +13,12 @@ mod tests;
 mod values;
 
 use std::cell::RefCell;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::rc::Rc;
 
 use postgres_protocol::message::backend::Header;
 use postgres_protocol::types;
+use squall_collections::SortedMap;
 
 use self::values::describe_value;
 use super::sql::{Dialect, Query};
@@ -74,8 +75,8 @@ pub(super) struct Postgres {
     has_started: bool,
     is_negotiating: bool,
     is_encrypted: bool,
-    statements: BTreeMap<String, SharedStatement>,
-    portals: BTreeMap<String, Portal>,
+    statements: SortedMap<String, SharedStatement>,
+    portals: SortedMap<String, Portal>,
     awaited: VecDeque<Awaited>,
     /// Whether a part of the client's messages is missing, so that the next response cannot be
     /// matched.

@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use squall_collections::SortedMap;
 
 use super::sql::{Dialect, Query, QueryResult, Rows, Secrecy, Statement, Verb};
 use super::text::{bound, describe_payload};
@@ -31,7 +31,7 @@ struct Connection {
 
 /// The connections to SQLite, by their node and their number there.
 #[derive(Default)]
-pub(super) struct Connections(BTreeMap<(usize, u64), Connection>);
+pub(super) struct Connections(SortedMap<(usize, u64), Connection>);
 
 impl Connections {
     pub(super) fn len(&self) -> usize {

@@ -3,6 +3,7 @@
 //! The nodes of a cluster are one site, like replicas behind a load balancer that ends TLS.
 //! `Domain` and `Secure` are therefore ignored. All times are milliseconds since 1970.
 
+use squall_collections::sort;
 use std::cmp::Reverse;
 use std::time::UNIX_EPOCH;
 
@@ -75,7 +76,7 @@ impl Jar {
     pub(super) fn header(&self, path: &str, now_ms: i128) -> String {
         let mut cookies = Vec::from_iter(self.cookies.iter());
         cookies.retain(|cookie| cookie.expires_ms > now_ms && is_within(path, &cookie.path));
-        cookies.sort_by_key(|cookie| Reverse(cookie.path.len()));
+        sort::by_key(&mut cookies, |cookie| Reverse(cookie.path.len()));
         let pairs = cookies.iter().map(|cookie| format!("{}={}", cookie.name, cookie.value));
         Vec::from_iter(pairs).join("; ")
     }

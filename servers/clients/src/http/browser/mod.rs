@@ -12,10 +12,10 @@ mod login;
 mod settings;
 mod tab;
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use serde_json::Value;
+use squall_collections::{SortedMap, SortedSet};
 
 use self::jar::Jar;
 pub(super) use self::settings::Settings;
@@ -35,9 +35,9 @@ struct State {
     /// There are at most as many as the workload has clients at a time.
     profiles: Vec<Profile>,
     /// The numbers of the users who have logged in, and therefore need no sign-up.
-    known_users: BTreeSet<usize>,
+    known_users: SortedSet<usize>,
     /// The method and the path template of each route that has succeeded.
-    working_routes: BTreeSet<String>,
+    working_routes: SortedSet<String>,
     /// Whether `setup` has ended. Until then, the accounts may not exist.
     may_log_in: bool,
 }
@@ -50,7 +50,7 @@ struct Profile {
     node: usize,
     jar: Jar,
     /// The latest value for each placeholder such as `meta.csrf-token`.
-    values: BTreeMap<String, Value>,
+    values: SortedMap<String, Value>,
     /// The time of its login, unless it needs a new one.
     login_ms: Option<i128>,
 }

@@ -3,9 +3,9 @@
 mod dumps;
 mod native;
 
-use std::collections::BTreeMap;
 use std::io;
 
+use squall_collections::SortedMap;
 use squall_kernel::Frame;
 
 pub use self::dumps::parse_stack_dump;
@@ -70,7 +70,7 @@ impl StackReader {
 
     fn decode(&mut self, frames: Vec<Frame>) -> Vec<ThreadStack> {
         let mut threads = Vec::new();
-        let mut dumps: BTreeMap<u32, Vec<u8>> = BTreeMap::new();
+        let mut dumps: SortedMap<u32, Vec<u8>> = SortedMap::new();
         let mut current = (0, 0);
         for frame in frames {
             match frame {

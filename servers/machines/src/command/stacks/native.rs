@@ -1,6 +1,5 @@
 //! Unwinds a copy of a stack with the programs' `.eh_frame`, and finds its lines in their DWARF.
 
-use std::collections::BTreeMap;
 use std::fs;
 use std::rc::Rc;
 
@@ -10,6 +9,7 @@ use gimli::{
 };
 use object::read::elf::ElfFile64;
 use object::{Object, ObjectSection, ObjectSegment};
+use squall_collections::SortedMap;
 use squall_kernel::RawStack;
 
 use super::Location;
@@ -27,7 +27,7 @@ type Bytes = EndianRcSlice<LittleEndian>;
 
 /// The executables and libraries that have been opened, by their paths.
 #[derive(Default)]
-pub(crate) struct Modules(BTreeMap<String, Option<Module>>);
+pub(crate) struct Modules(SortedMap<String, Option<Module>>);
 
 struct Module {
     /// The offset in the file, the size and the address of each segment.

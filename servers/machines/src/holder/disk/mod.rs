@@ -30,6 +30,7 @@ use super::{PowerSwitch, VolatileDisk};
 use crate::disk::CAPACITY_BYTES;
 use crate::disk::contents::PAGE_BYTES;
 use crate::disk::tree::Tree;
+use squall_collections::sort;
 
 /// Attributes are never cached, because a power loss changes them behind the kernel's back.
 const ATTR_TTL: &Duration = &Duration::ZERO;
@@ -400,7 +401,7 @@ impl Filesystem for Disk {
         let mut entries = vec![(1, OsStr::new("."), ino), (2, OsStr::new(".."), ino)];
         let children = directory.children.iter().map(|(name, ino)| (*ino, name));
         let mut children: Vec<_> = children.collect();
-        children.sort();
+        sort::ascending(&mut children);
         for (child, name) in children {
             // Hard links to one file get consecutive offsets.
             let previous = entries.last().map_or(0, |(offset, ..)| *offset);

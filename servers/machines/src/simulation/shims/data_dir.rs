@@ -3,7 +3,6 @@
 //! A report only says where to look. The names and the bytes come from the real directory, so the
 //! mirror cannot come to differ from it, whatever wrote the files.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File, Metadata};
 use std::io;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -11,6 +10,7 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
+use squall_collections::{SortedMap, SortedSet};
 use squall_kernel::{DataChange, DiskEvent, Frame};
 
 use crate::simulation::live::{Reply, Request, execute_on_disk};
@@ -29,8 +29,8 @@ pub(super) struct DataDir {
     last_write: Option<(PathBuf, Vec<u8>)>,
     frames: Vec<Frame>,
     /// The real inode number behind each name. The directory itself has the empty name.
-    names: BTreeMap<PathBuf, u64>,
-    files: BTreeMap<u64, KnownFile>,
+    names: SortedMap<PathBuf, u64>,
+    files: SortedMap<u64, KnownFile>,
     last_id: u64,
 }
 
@@ -38,7 +38,7 @@ pub(super) struct DataDir {
 struct KnownFile {
     /// Its number in the events.
     id: u64,
-    names: BTreeSet<PathBuf>,
+    names: SortedSet<PathBuf>,
     length: u64,
     modified: Option<SystemTime>,
 }
@@ -305,8 +305,10 @@ impl DataDir {
         if !self.has_inode(inode) {
             self.last_id += 1;
             let id = self.last_id;
-            self.files
-                .insert(inode, KnownFile { id, names: BTreeSet::new(), length: 0, modified: None });
+            self.files.insert(
+                inode,
+                KnownFile { id, names: SortedSet::new(), length: 0, modified: None },
+            );
             self.emit(DiskEvent::Open { path: bytes(name), file: id });
         }
         self.files.get_mut(&inode).expect("the file is known").names.insert(name.to_owned());
@@ -342,7 +344,7 @@ impl DataDir {
         later.take_while(|other| other.starts_with(name)).cloned().collect()
     }
 
-    fn list(&self, directory: &Path) -> io::Result<BTreeSet<PathBuf>> {
+    fn list(&self, directory: &Path) -> io::Result<SortedSet<PathBuf>> {
         let entries = fs::read_dir(self.dir.join(directory))?;
         entries.map(|entry| Ok(directory.join(entry?.file_name()))).collect()
     }

@@ -17,13 +17,13 @@ mod observer;
 mod paths;
 mod process;
 
-use std::collections::BTreeMap;
 use std::ffi::OsString;
 use std::panic::RefUnwindSafe;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fmt, fs, io};
 
+use squall_collections::SortedMap;
 use squall_history::observations::{ObservationLog, ProcessEvent};
 use squall_kernel::{Command, Config, Frame, Segment, ShimKernel, ShimResponse, TURN_NS, Turn};
 
@@ -73,7 +73,7 @@ pub(super) struct ShimMachine {
     paths: Paths,
     data: DataDir,
     /// The running commands, by the ID of their process in the model.
-    programs: BTreeMap<u32, Program>,
+    programs: SortedMap<u32, Program>,
     /// The output of this turn so far.
     frames: Vec<Frame>,
     /// Whether that output includes data for a connection.
@@ -133,7 +133,7 @@ impl ShimMachine {
             name,
             paths,
             data,
-            programs: BTreeMap::new(),
+            programs: SortedMap::new(),
             frames: Vec::new(),
             has_sent: false,
             observer,

@@ -3,10 +3,10 @@
 mod goroutines;
 mod module;
 
-use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::SystemTime;
 
+use squall_collections::SortedMap;
 use squall_kernel::CallEffect;
 use squall_runtimes::versions;
 
@@ -38,7 +38,7 @@ struct Go {
     main_module: String,
     built: Option<SystemTime>,
     /// The locations of the calls that have been seen, by their return addresses.
-    calls: BTreeMap<u64, Option<Vec<Location>>>,
+    calls: SortedMap<u64, Option<Vec<Location>>>,
 }
 
 pub(super) fn detect(process: &Process, maps: &str) -> Option<Detected> {
@@ -66,7 +66,7 @@ pub(super) fn detect(process: &Process, maps: &str) -> Option<Detected> {
             module,
             main_module,
             built: modified(Path::new(program.path)),
-            calls: BTreeMap::new(),
+            calls: SortedMap::new(),
         })))
     })
 }

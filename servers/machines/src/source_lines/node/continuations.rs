@@ -7,7 +7,7 @@
 //! A client that queues its commands may send one within another request's code. The search then
 //! starts at the queued command's callback instead, or at the promise that `fetch` has returned.
 
-use std::collections::BTreeMap;
+use squall_collections::SortedMap;
 
 use super::fetch::{Deferred, find_deferred};
 use super::heap::{Heap, Type};
@@ -37,14 +37,14 @@ type Found = Vec<Continuation>;
 struct Search<'a> {
     heap: &'a Heap<'a>,
     /// The connection behind each object that has been examined.
-    connections: BTreeMap<u64, Option<u32>>,
+    connections: SortedMap<u64, Option<u32>>,
     /// The results for each promise that has been visited.
-    promises: BTreeMap<u64, Found>,
+    promises: SortedMap<u64, Found>,
 }
 
 /// `frames` has the innermost frame first.
 pub(super) fn identify(heap: &Heap<'_>, frames: &[Frame]) -> Option<Executor> {
-    let mut search = Search { heap, connections: BTreeMap::new(), promises: BTreeMap::new() };
+    let mut search = Search { heap, connections: SortedMap::new(), promises: SortedMap::new() };
     let files: Vec<String> =
         frames.iter().map(|frame| file_of(heap, frame.function).unwrap_or_default()).collect();
 

@@ -12,8 +12,7 @@ mod properties;
 mod redis;
 mod responses;
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_kernel::{CallEffect, RawStack};
 use squall_runtimes::versions;
 
@@ -60,7 +59,7 @@ struct Frame {
 
 /// The lines that have been found, by their script and position.
 #[derive(Default)]
-struct Lines(BTreeMap<(String, usize), Option<SourceLine>>);
+struct Lines(SortedMap<(String, usize), Option<SourceLine>>);
 
 pub(super) fn detect(process: &Process, maps: &str) -> Option<Detected> {
     let mut files = mappings(maps).filter(|it| it.name_after("node").is_some());

@@ -6,10 +6,10 @@ mod strands;
 mod tables;
 mod tasks;
 
-use std::collections::BTreeMap;
 use std::iter::successors;
 use std::path::Path;
 
+use squall_collections::SortedMap;
 use squall_kernel::CallEffect;
 use squall_runtimes::versions;
 
@@ -45,9 +45,9 @@ struct Python {
     runtime: u64,
     layout: Layout,
     /// Whether each file belongs to the application.
-    own_files: BTreeMap<String, bool>,
+    own_files: SortedMap<String, bool>,
     /// The ID of each thread that has made a call, by the address of its state.
-    thread_ids: BTreeMap<u64, u32>,
+    thread_ids: SortedMap<u64, u32>,
 }
 
 pub(super) fn detect(process: &Process, maps: &str) -> Option<Detected> {
@@ -82,8 +82,8 @@ pub(super) fn detect(process: &Process, maps: &str) -> Option<Detected> {
         Some(Detected::Readable(Box::new(Python {
             runtime,
             layout,
-            own_files: BTreeMap::new(),
-            thread_ids: BTreeMap::new(),
+            own_files: SortedMap::new(),
+            thread_ids: SortedMap::new(),
         })))
     })
 }

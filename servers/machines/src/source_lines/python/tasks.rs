@@ -4,8 +4,9 @@
 //! callback. `gather`, `wait`, `wait_for`, `shield` and `run_in_executor` add a function that holds
 //! a further future, and a task group adds one that holds the group.
 
-use std::collections::BTreeSet;
 use std::iter::successors;
+
+use squall_collections::SortedSet;
 
 use super::super::FRAMES_MAX;
 use super::super::process::is_address;
@@ -47,7 +48,7 @@ impl Objects<'_> {
         }
 
         let stack = self.process.available_bytes(stack_pointer, STACK_BYTES_MAX)?;
-        let mut seen = BTreeSet::new();
+        let mut seen = SortedSet::new();
         let words = stack.as_chunks().0.iter().copied().map(u64::from_le_bytes);
         let mut objects =
             words.filter(|word| is_address(*word) && word % 16 == 0 && seen.insert(*word));
@@ -71,8 +72,8 @@ impl Objects<'_> {
 
     /// Returns the only task to which the callbacks of the future `source` lead.
     pub(super) fn only_waiter(&self, mut callbacks: Vec<u64>, source: u64) -> Option<Waiter> {
-        let mut tasks = BTreeSet::new();
-        let mut futures = BTreeSet::from([source]);
+        let mut tasks = SortedSet::new();
+        let mut futures = SortedSet::from([source]);
         let mut has_timeout = false;
         while let Some(callback) = callbacks.pop() {
             let woken = WAKERS.iter().find(|(name, _)| self.has_type(callback, name));

@@ -3,12 +3,12 @@
 //! The original of a byte is read from the mapped file. A breakpoint that a child has inherited
 //! from its parent can therefore be removed without any record of it.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, File};
 use std::os::unix::fs::FileExt;
 
 use object::read::elf::ElfFile64;
 use object::{LittleEndian, Object, ObjectSegment, ObjectSymbol, SymbolKind};
+use squall_collections::{SortedMap, SortedSet};
 
 use super::super::process::{FILE_BYTES_MAX, Process, mappings};
 use super::functions::Function;
@@ -17,13 +17,13 @@ const INT3: u8 = 0xcc;
 
 /// The offsets of SQLite's functions in each file that has been searched, by its path.
 #[derive(Default)]
-pub(super) struct Libraries(BTreeMap<String, Vec<(u64, Function)>>);
+pub(super) struct Libraries(SortedMap<String, Vec<(u64, Function)>>);
 
 impl Libraries {
     /// Returns the functions of every copy of SQLite in a process, by their addresses.
-    pub(super) fn find_functions(&mut self, process: &Process) -> BTreeMap<u64, Function> {
+    pub(super) fn find_functions(&mut self, process: &Process) -> SortedMap<u64, Function> {
         let maps = process.maps().unwrap_or_default();
-        let mut functions = BTreeMap::new();
+        let mut functions = SortedMap::new();
         for code in mappings(&maps).filter(|mapping| mapping.is_executable) {
             let search = || read_functions(code.path).unwrap_or_default();
             for (offset, function) in self.0.entry(code.path.to_owned()).or_insert_with(search) {
@@ -67,8 +67,8 @@ fn read_functions(path: &str) -> Option<Vec<(u64, Function)>> {
 pub(super) struct Breakpoints {
     pub(super) process: Process,
     writable_memory: File,
-    originals: BTreeMap<u64, Option<u8>>,
-    set: BTreeSet<u64>,
+    originals: SortedMap<u64, Option<u8>>,
+    set: SortedSet<u64>,
 }
 
 impl Breakpoints {
@@ -80,8 +80,8 @@ impl Breakpoints {
         Some(Self {
             process: Process::open(id)?,
             writable_memory: File::options().write(true).open(format!("/proc/{id}/mem")).ok()?,
-            originals: BTreeMap::new(),
-            set: BTreeSet::new(),
+            originals: SortedMap::new(),
+            set: SortedSet::new(),
         })
     }
 
@@ -103,7 +103,7 @@ impl Breakpoints {
     }
 
     /// Sets the `wanted` breakpoints, and removes the others.
-    pub(super) fn update(&mut self, wanted: &BTreeSet<u64>) {
+    pub(super) fn update(&mut self, wanted: &SortedSet<u64>) {
         for address in Vec::from_iter(self.set.difference(wanted).copied()) {
             self.remove(address);
         }

@@ -8,6 +8,7 @@ use super::statements::Execution;
 use super::timeline::{Mark, Place, Timeline};
 use super::transactions::{Database, Transaction, Version};
 use crate::simulation::{Activity, ActivityKind, FileAction};
+use squall_collections::sort;
 
 /// The endings of the names of a database's files.
 const SUFFIXES: [&str; 4] = ["", "-journal", "-wal", "-shm"];
@@ -77,7 +78,9 @@ impl Edits {
         if self.additions.is_empty() && !self.is_removed.contains(&true) {
             return list;
         }
-        self.additions.sort_by_key(|(index, mark, added)| (*index, added.at_ms, added.node, *mark));
+        sort::by_key(&mut self.additions, |(index, mark, added)| {
+            (*index, added.at_ms, added.node, *mark)
+        });
 
         let mut additions = self.additions.into_iter().peekable();
         let mut edited = Vec::new();

@@ -17,8 +17,7 @@ mod timeline;
 mod tracer;
 mod transactions;
 
-use std::collections::BTreeMap;
-
+use squall_collections::SortedMap;
 use squall_kernel::{CallEffect, EffectCounts, SqliteEvent};
 
 use self::breakpoints::Libraries;
@@ -38,7 +37,7 @@ const TRACERS_MAX: usize = 128;
 pub(crate) struct Observer {
     libraries: Libraries,
     /// The tracers by their real processes.
-    tracers: BTreeMap<u32, Tracer>,
+    tracers: SortedMap<u32, Tracer>,
     databases: Databases,
     log: Log,
 }

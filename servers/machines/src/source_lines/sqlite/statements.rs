@@ -1,8 +1,8 @@
 //! Assembles statements from the calls that a process makes to SQLite.
 
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use squall_collections::SortedMap;
 use squall_traffic::{SqliteResult, SqliteStatement, SqliteValue};
 
 use super::super::CallSource;
@@ -82,8 +82,8 @@ struct Prepared {
 /// The connections and prepared statements of one process, by their addresses.
 #[derive(Default)]
 pub(super) struct Statements {
-    connections: BTreeMap<u64, Option<Connection>>,
-    prepared: BTreeMap<u64, Prepared>,
+    connections: SortedMap<u64, Option<Connection>>,
+    prepared: SortedMap<u64, Prepared>,
     /// The statements whose current row is kept.
     open_rows: Vec<u64>,
 }

@@ -3,8 +3,7 @@
 //! A call has a breakpoint at the start of its function, and then one at its return address. The
 //! calls that SQLite makes to itself are ignored.
 
-use std::collections::{BTreeMap, BTreeSet};
-
+use squall_collections::{SortedMap, SortedSet};
 use squall_kernel::CallEffect;
 
 use super::super::CallSource;
@@ -29,9 +28,9 @@ struct Pending {
 
 pub(super) struct Tracer {
     pub(super) breakpoints: Breakpoints,
-    functions: BTreeMap<u64, Function>,
+    functions: SortedMap<u64, Function>,
     /// The outermost call of each thread.
-    pending: BTreeMap<u32, Pending>,
+    pending: SortedMap<u32, Pending>,
     statements: Statements,
     hits: u64,
     has_stopped: bool,
@@ -43,7 +42,7 @@ impl Tracer {
         Some(Self {
             functions: libraries.find_functions(&breakpoints.process),
             breakpoints,
-            pending: BTreeMap::new(),
+            pending: SortedMap::new(),
             statements: Statements::default(),
             hits: 0,
             has_stopped: false,
@@ -57,7 +56,7 @@ impl Tracer {
 
     /// Sets the breakpoints that are needed, except at the instruction that runs next.
     pub(super) fn arm(&mut self, next_instruction: Option<u64>) {
-        let mut wanted = BTreeSet::new();
+        let mut wanted = SortedSet::new();
         if !self.has_stopped {
             // A long result costs only two breakpoints for each further row.
             let wants_columns = self.statements.wants_columns();

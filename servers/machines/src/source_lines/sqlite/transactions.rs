@@ -3,7 +3,7 @@
 //! A transaction has committed if the counter in the locked file's header has advanced while it
 //! held the write lock. See "Database File Format" and "WAL-mode File Format" in SQLite's manual.
 
-use std::collections::BTreeMap;
+use squall_collections::SortedMap;
 
 use super::super::CallSource;
 use super::timeline::{Mark, Timeline};
@@ -101,7 +101,7 @@ pub(super) struct Database {
 
 /// The databases of a machine, by their paths.
 #[derive(Default)]
-pub(super) struct Databases(pub(super) BTreeMap<String, Database>);
+pub(super) struct Databases(pub(super) SortedMap<String, Database>);
 
 impl Databases {
     /// Returns `None` if the lock is not SQLite's. `source` is called for a commit.

@@ -2,7 +2,7 @@
 //!
 //! Go prints no totals. Only with `-v` does it list the tests that pass or are skipped.
 
-use std::collections::BTreeSet;
+use squall_collections::SortedSet;
 
 use super::Summary;
 
@@ -56,7 +56,7 @@ fn parse_result(line: &str) -> Option<(&str, &str)> {
 
 /// Counts the tests that have no subtests, and those that have failed although no subtest did.
 fn add_results(results: &[(&str, &str)], summary: &mut Summary) {
-    let mut parents = BTreeSet::new();
+    let mut parents = SortedSet::new();
     for &(outcome, name) in results {
         for (end, _) in name.match_indices('/') {
             parents.insert((&name[..end], false));
