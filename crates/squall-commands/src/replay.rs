@@ -404,7 +404,7 @@ fn replay_and_compare(
 }
 
 /// Returns whether a replay differs from the saved run because of an uncommitted change to the
-/// built-in nodes. That is the case if this binary repeats its own hash and the saved run is intact.
+/// built-in nodes. That is the case if this binary repeats its hash and the saved run is intact.
 fn have_built_in_nodes_changed(
     plan: &Arc<Plan>,
     checked: &CheckedRun,
