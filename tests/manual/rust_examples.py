@@ -80,7 +80,9 @@ impl Kv for Store {
 
 def read_examples(page: str) -> list[str]:
     """Returns the Rust blocks of a page. Callers unpack them all, so none can be overlooked."""
-    return re.findall(r"^```rust\S*\n(.*?)^```$", (ROOT / page).read_text(), re.M | re.S)
+    return re.findall(
+        r"^```rust\S*\n(.*?)^```$", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL
+    )
 
 
 def list_files() -> dict[str, str]:
