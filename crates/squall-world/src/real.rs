@@ -39,9 +39,16 @@ pub const NEVER_RECOVERS: &str = "SQ30";
 pub const MESSAGE_STORM: &str = "SQ13";
 /// The finding code for simulated servers that run, but never become ready for the load.
 pub const NOT_READY: &str = "SQ31";
-/// The finding code for an unexpected 5xx status or an unhandled exception before the first fault.
-/// The finding's `raw` is the name of the error.
+/// The finding code for an unexpected 5xx status, an unhandled exception or a hang before the first
+/// fault. The finding's `raw` is the name of the error.
 pub const APPLICATION_ERROR: &str = "SQ32";
+/// The finding code for any other status before the first fault that the mapping lacks.
+pub const UNLISTED_STATUS: &str = "SQ33";
+/// The prefix of the mark that counts an operation's responses of one kind. It is followed by the
+/// operation, a space, and the HTTP status or [`NO_STATUS`].
+pub const RESPONSES_PREFIX: &str = "responses to ";
+/// Stands for the requests that ended without an HTTP response.
+pub const NO_STATUS: &str = "none";
 /// The prefix of the mark, followed by an error's name, for the time of its first request, in ns.
 pub const ERROR_REQUEST_PREFIX: &str = "first request with the error ";
 /// The prefix of the mark, followed by an error's name, for the result of a run with the knob
@@ -82,7 +89,7 @@ pub fn is_reserved_mark(name: &str) -> bool {
         .contains(&name)
         || [DRIVER_RUNS, SKIPPED_TESTS, RESTARTS, RESPONSES_BEFORE_FAULTS].contains(&name)
         || name == REJECTED_WRITES
-        || [IDLE_FAULT_PREFIX, ERROR_REQUEST_PREFIX, ONE_AT_A_TIME_PREFIX]
+        || [IDLE_FAULT_PREFIX, ERROR_REQUEST_PREFIX, ONE_AT_A_TIME_PREFIX, RESPONSES_PREFIX]
             .iter()
             .any(|prefix| name.starts_with(prefix))
 }

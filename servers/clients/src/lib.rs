@@ -47,6 +47,8 @@ pub const PROBE_CLIENT: &str = "c0";
 
 /// The error code for a reply that the server's protocol does not allow. Its outcome is unknown.
 pub const MALFORMED_REPLY_CODE: u64 = 1_400;
+/// The error code for a response that the mapping calls a bug. Its outcome is unknown.
+pub const BUG_CODE: u64 = 1_500;
 
 /// All built-in clients.
 pub static CLIENTS: &[&Client] = &[

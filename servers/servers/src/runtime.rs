@@ -14,6 +14,7 @@ use squall_machines::{Change, Environment, Exit, Links, Simulation, Status};
 use squall_node::ActorId;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
+use squall_terminal::stop;
 use squall_workload::{ProbeRequests, Workload};
 use squall_world::knobs::ClusterKnob;
 use squall_world::variations::Reseed;
@@ -30,7 +31,7 @@ use crate::host::Mailbox;
 use crate::lifecycle::RestartPolicy;
 use crate::logs::tail;
 use crate::read_back::Written;
-use crate::sessions::{Connector, Sessions};
+use crate::sessions::{Connector, PORT_POLL_INTERVAL, Sessions};
 use crate::simulated::{LOGS_DIR, SQUALL_DIR, simulation_failure};
 use crate::startup::StartupOutcome;
 use crate::waits::show_simulated_time;
@@ -302,6 +303,10 @@ impl Cluster {
     ) -> Observations {
         let Connector { config, mailboxes, .. } = self.connector.clone();
         let mut observations = Observations::default();
+        while history.is_some() && self.connector.errors.may_have_hung() && !stop::is_requested() {
+            sleep(PORT_POLL_INTERVAL).await;
+            self.nemesis.logs.poll();
+        }
         self.nemesis.logs.end_error_watch();
         if !config.knob.keep_ports && !config.plan.knobs.clients.one_at_a_time {
             // The final checks may wait for more than an hour of virtual time.

@@ -2,6 +2,7 @@
 
 use std::cell::Cell;
 use std::path::Path;
+use std::pin::Pin;
 use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
@@ -133,6 +134,16 @@ impl Sessions {
         self.queues.clear();
         self.connector = Rc::new(Connector { is_final: true, ..Connector::clone(&self.connector) });
     }
+}
+
+/// A request in flight. It returns its session with the outcome.
+type Exchange = Pin<Box<dyn Future<Output = (Box<dyn Session>, Result<SendOutcome, Refusal>)>>>;
+
+fn begin_exchange(mut session: Box<dyn Session>, request: Rc<Value>) -> Exchange {
+    Box::pin(async move {
+        let outcome = session.send(&request).await;
+        (session, outcome)
+    })
 }
 
 /// Joins words to a shell command. Each gets single quotes, which also keeps placeholders whole.
@@ -269,37 +280,82 @@ impl Connector {
         while let Some((request, submission)) = requests.recv().await {
             let deadline = submission.at + self.config.rpc_timeout();
             let _turn = self.errors.take_turn().await;
-            let result = if Instant::now() >= deadline {
+            let request = Rc::new(request);
+            let outcome = if Instant::now() >= deadline {
                 Err(refusal(
                     code::TEMPORARILY_UNAVAILABLE,
                     "an earlier request blocked the connection",
                 ))
             } else {
-                match timeout_at(deadline, session.send(&request)).await {
-                    Ok(Ok(SendOutcome::Done(fields))) => Ok(fields),
-                    Ok(Ok(SendOutcome::Pipelined(response))) => {
-                        let (this, client) = (Rc::clone(&self), client.clone());
-                        spawn_local(async move {
-                            let result = timeout_at(deadline, response).await;
-                            let result = result.unwrap_or(Err(timeout_refusal()));
-                            let error = result.as_ref().err();
-                            this.errors.record_result(node, &request, submission, error, None);
-                            let result = this.lost_responses.filter(node, result);
-                            this.respond((node, &client), &request, result);
-                        });
-                        continue;
-                    }
-                    Ok(Err(error)) => Err(error),
-                    Err(_) => {
-                        session = self.new_session(node, &client);
-                        Err(timeout_refusal())
-                    }
+                let mut exchange = begin_exchange(session, Rc::clone(&request));
+                let Ok((returned, outcome)) = timeout_at(deadline, &mut exchange).await else {
+                    self.abandon(node, &request, submission, exchange);
+                    session = self.new_session(node, &client);
+                    let result = self.lost_responses.filter(node, Err(timeout_refusal()));
+                    self.respond((node, &client), &request, result);
+                    continue;
+                };
+                session = returned;
+                outcome
+            };
+
+            let result = match outcome {
+                Ok(SendOutcome::Done(fields)) => Ok(fields),
+                Ok(SendOutcome::Pipelined(response)) => {
+                    let (this, client) = (Rc::clone(&self), client.clone());
+                    spawn_local(async move {
+                        let result = timeout_at(deadline, response).await;
+                        let result = result.unwrap_or(Err(timeout_refusal()));
+                        let error = result.as_ref().err();
+                        this.errors.record_result(node, &request, submission, error, None);
+                        let result = this.lost_responses.filter(node, result);
+                        this.respond((node, &client), &request, result);
+                    });
+                    continue;
                 }
+                Err(error) => Err(error),
             };
             let status = session.take_status();
+            self.errors.count_response(&request, status.as_ref());
             self.errors.record_result(node, &request, submission, result.as_ref().err(), status);
             self.respond((node, &client), &request, self.lost_responses.filter(node, result));
         }
+    }
+
+    /// Gives up a request that has timed out. Until the first fault, that of an application stays
+    /// open, since only its response can tell a slow server from one that hangs.
+    fn abandon(
+        self: &Rc<Self>,
+        node: usize,
+        request: &Rc<Value>,
+        submission: Submission,
+        exchange: Exchange,
+    ) {
+        self.errors.count_response(request, None);
+        let RuntimeConfig { file, plan, .. } = &*self.config;
+        let is_watched = plan.knobs.checks.fail_on_errors
+            && !file.operations.is_empty()
+            && file.client.protocol().is_some();
+        let Some(key) =
+            is_watched.then(|| self.errors.record_overdue(node, request, submission)).flatten()
+        else {
+            let error = timeout_refusal();
+            return self.errors.record_result(node, request, submission, Some(&error), None);
+        };
+
+        let (errors, request) = (Rc::clone(&self.errors), Rc::clone(request));
+        spawn_local(async move {
+            tokio::select! {
+                biased;
+                () = errors.wait_for_end() => {}
+                (mut session, outcome) = exchange => {
+                    errors.record_late_response(key);
+                    let (error, status) = (outcome.as_ref().err(), session.take_status());
+                    errors.record_result(node, &request, submission, error, status);
+                    errors.record_disconnect();
+                }
+            }
+        });
     }
 
     fn report_malformed_reply(&self, node: usize, error: &Refusal) {

@@ -324,7 +324,8 @@ impl Service {
     ) -> Result<String, Failure> {
         let (template, label) = (template.unwrap_or(CLUSTER_FILE), self.lesson.label());
         let missing = || Failure::data(format!("session {label} has no {template}"));
-        let mut text = format!("{GENERATED_HEADER}\n{settings}");
+        // A lesson reports exceptions in its own terms.
+        let mut text = format!("{GENERATED_HEADER}\nfail_on_errors = false\n{settings}");
         let mut rest = self.session.file(template).ok_or_else(missing)?;
         while let Some((before, after)) = rest.split_once("<<")
             && let Some((program, after)) = after.split_once(">>")

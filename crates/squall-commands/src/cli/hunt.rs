@@ -26,7 +26,7 @@ fixes it for all runs. With --rate, --time-limit, --latency, --latency-dist, --n
 Exit codes:
   0    no violation was found, which is not a proof
   1    broken: a guarantee or an assertion was violated, or the command failed
-  2    no run gave a verdict, or a violation could not be reproduced
+  2    inconclusive: something was not tested, or could not be judged
   76   a node crashed, did not start, or violated the protocol
   69   a node or the command cannot be started
   64   usage error

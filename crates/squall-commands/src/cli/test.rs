@@ -264,6 +264,10 @@ pub struct TestArgs {
     /// (ignore the read) [default: any with --bin, otherwise initial].
     #[arg(long, value_name = "RULE", help_heading = "Checks")]
     pub(crate) nil_read: Option<String>,
+    /// Accept the findings that contain this text, or the kind of observation with this name (see
+    /// squall help verdicts observations). Repeat the flag for several.
+    #[arg(long, value_name = "TEXT", help_heading = "Checks")]
+    pub(crate) accept: Vec<String>,
 
     /// Clock for programs and servers: virtual, wall (real time), or auto. Virtual time supports Go
     /// source, Python, Node.js and squall's libraries, and on Linux also other programs and servers

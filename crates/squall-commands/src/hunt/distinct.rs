@@ -54,12 +54,16 @@ impl FindingCounts {
         self.distinct.remove(index);
     }
 
-    pub(super) fn to_json(&self, findings: &[&SavedFinding]) -> Value {
+    pub(super) fn to_json(
+        &self,
+        findings: &[&SavedFinding],
+        accepted: &BTreeMap<&str, u64>,
+    ) -> Value {
         let listed = findings.iter().zip(&self.distinct).map(|(finding, (_, count))| {
             json!({ "why": finding.checked.explain_verdict(), "run": finding.dir, "count": count })
         });
         let distinct = Value::from_iter(listed);
-        json!({ "distinct": distinct, "unlisted": self.unlisted, "accepted": self.accepted })
+        json!({ "distinct": distinct, "unlisted": self.unlisted, "accepted": accepted })
     }
 
     pub(super) fn write_rows(&self, findings: &[&SavedFinding], out: &mut String) {
@@ -77,10 +81,6 @@ impl FindingCounts {
         if self.is_listed && !findings.is_empty() {
             let text = "list a part of a finding's text under accept in the cluster file";
             write_row("to accept", text, out);
-        }
-        for (text, count) in &self.accepted {
-            let text = format!("{}: {}", pluralize(*count, "run"), escape_for_display(text));
-            write_row("accepted", &text, out);
         }
     }
 }

@@ -6,6 +6,7 @@ pub(crate) mod finding;
 mod grading;
 mod model_gaps;
 pub(crate) mod not_varied;
+mod observations;
 mod real_time;
 pub(crate) mod report;
 pub(crate) mod request;
@@ -162,13 +163,6 @@ fn search_in_virtual_time(
     } else if let Some(plan) = search.first_exception.filter(|_| request.shard.is_none()) {
         outcome.exception_run = Some(finding::run_and_save(request, plan)?.0.path);
     }
-    if let Some(plan) = search.first_silence
-        && outcome.finding.is_none()
-        && request.shard.is_none()
-        && !stop::is_requested()
-    {
-        outcome.silent_run = Some(finding::run_and_save(request, plan)?.0.path);
-    }
     Ok(Ok(outcome))
 }
 
@@ -180,8 +174,6 @@ struct SearchState {
     found: Option<(HuntFinding, FindingOrigin)>,
     real_clock_reason: Option<String>,
     first_exception: Option<Arc<Plan>>,
-    /// The first plan in which a node never responded again.
-    first_silence: Option<Arc<Plan>>,
 }
 
 impl SearchState {
@@ -209,9 +201,6 @@ impl SearchState {
                 self.first_exception.get_or_insert(run.plan);
             } else if let Some((plan, _)) = run.tiny_runs.exceptions {
                 self.first_exception.get_or_insert(plan);
-            }
-            if let Some(silent) = run.silent_node {
-                self.first_silence.get_or_insert(silent.plan);
             }
             if let Some(DismissalReason::OwnTime(why)) = run.dismissal {
                 self.real_clock_reason = Some(why);

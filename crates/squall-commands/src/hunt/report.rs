@@ -9,13 +9,13 @@ use serde_json::json;
 use squall_history::wrap_text;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{
-    COLUMNS, Painter, escape_for_display, format_thousands, pluralize, print_stdout, quote_path,
+    COLUMNS, Painter, escape_for_display, format_thousands, pluralize, print_stdout,
 };
 use squall_terminal::stop;
 use squall_workbench::hunt::Hunt;
 use squall_workbench::server_hunt::Coverage;
-use squall_workbench::{POWER, RunVerdict};
-use squall_world::real::{DRIVER_RUNS, RESTARTS, is_reserved_mark};
+use squall_workbench::{Observation, POWER, RunVerdict};
+use squall_world::real::{DRIVER_RUNS, RESTARTS};
 use squall_world::variations::Variation;
 use squall_world::{ClockKind, EventPlan, Plan};
 
@@ -23,6 +23,7 @@ use super::distinct::FindingCounts;
 use super::evidence::{ErrorRun, FailedTrial};
 use super::finding::{FindingOrigin, ReproductionStats, RunSize, SavedFinding};
 use super::not_varied::NotVaried;
+use super::observations::Observed;
 use super::request::HuntRequest;
 use super::tally::HuntTally;
 use super::untried;
@@ -34,7 +35,7 @@ use crate::story;
 use crate::test::next_steps::format_next_steps;
 use crate::test::report::{self, MARGIN, ReportData};
 use crate::test::server_report::errors_to_json;
-use crate::test::{JunitReport, Shard};
+use crate::test::{JunitReport, Shard, responses};
 
 /// The subject and the extent of a hunt.
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -80,6 +81,12 @@ pub(crate) struct HuntScope {
     /// See [`HuntRequest::chosen_flags`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub(crate) chosen_flags: Vec<String>,
+    /// The faults that the user has asked for.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) requested_faults: Vec<String>,
+    /// The entries of `accept` and `--accept`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) accepted: Vec<String>,
     /// The number of runs, unless the hunt has a time budget.
     pub(crate) asked: Option<u64>,
     pub(crate) shard: Option<Shard>,
@@ -132,6 +139,8 @@ impl HuntScope {
                 .collect(),
             first_commands: servers.flat_map(|it| it.hunt.first_commands.clone()).collect(),
             chosen_flags: request.chosen_flags.clone(),
+            requested_faults: request.test.requested_faults(),
+            accepted: request.test.settings.knobs.checks.accepted.clone(),
             asked: request.budget.is_none().then(|| request.runs.end - request.runs.start),
             shard: request.shard,
         }
@@ -155,8 +164,6 @@ pub(crate) struct HuntOutcome {
     pub(crate) error_run: Option<ErrorRun>,
     /// The reason why the search ended at its start, if it did.
     pub(crate) failed_trial: Option<FailedTrial>,
-    /// A saved run in which a node never responded again.
-    pub(crate) silent_run: Option<PathBuf>,
     /// The saved runs on real servers whose verdict is unknown, each with the reason.
     pub(crate) undecided: Vec<(PathBuf, String)>,
     /// Whether one of the undecided runs had failed before it was repeated.
@@ -181,7 +188,6 @@ impl HuntOutcome {
             exception_run: None,
             error_run: None,
             failed_trial: None,
-            silent_run: None,
             undecided: Vec::new(),
             has_unrepeated_failure: false,
             stress: None,
@@ -196,14 +202,19 @@ impl HuntOutcome {
         match self.finding.as_ref().map(|finding| finding.checked.verdict) {
             Some(word @ (RunVerdict::Broken | RunVerdict::NodeError)) => word,
             Some(_) => RunVerdict::Unknown,
-            None if stop::is_requested() || self.tally.not_reproduced > 0 => RunVerdict::Unknown,
-            None if !self.undecided.is_empty() => RunVerdict::Unknown,
-            None if self.tally.always_failing_functions().next().is_some() => {
-                RunVerdict::NotExercised
+            None => {
+                self.decisive_observation().map_or(RunVerdict::Held, |it| it.kind.best_verdict())
             }
-            None if self.tally.verdicts.contains_key(RunVerdict::Held.as_str()) => RunVerdict::Held,
-            None => RunVerdict::NotExercised,
         }
+    }
+
+    /// Returns the number of runs for each entry of `accept` and `--accept` that concerns runs.
+    fn accepted_counts(&self) -> BTreeMap<&str, u64> {
+        let mut counts = BTreeMap::new();
+        for (entry, count) in self.counts.accepted.iter().chain(&self.tally.accepted) {
+            *counts.entry(entry.as_str()).or_default() += count;
+        }
+        counts
     }
 
     /// Prints the report, writes the JUnit file, and returns the exit code.
@@ -218,7 +229,10 @@ impl HuntOutcome {
             let finding = self.finding.as_ref();
             let result = CaseResult {
                 test: None,
-                reason: finding.and_then(|finding| finding.checked.explain_verdict()),
+                reason: match finding {
+                    Some(finding) => finding.checked.explain_verdict(),
+                    None => self.decisive_observation().map(|it| it.describe()),
+                },
                 report: self.to_text(verdict, took, RunNaming::Path).into_string(),
                 plan: finding.map(|finding| finding.dir.clone()),
                 took,
@@ -269,14 +283,15 @@ impl HuntOutcome {
             "untried_because": BTreeMap::from_iter(explained.copied()),
             "explored": self.finding.is_none().then(|| tally.thoroughness.to_json()),
             "read_data": tally.has_read_data, "not_varied": scope.not_varied,
-            "strategy_events": tally.strategy_events, "silent_nodes": tally.silent_nodes,
-            "tiny_runs": tally.tiny_runs, "silent_run": self.silent_run,
+            "strategy_events": tally.strategy_events, "tiny_runs": tally.tiny_runs,
+            "observations": Vec::from_iter(self.observations().iter().map(Observed::to_json)),
+            "responses": responses::to_json(&tally.functions), "accepted": self.accepted_counts(),
             "unsynced_file": scope.unsynced_file,
             "gaps": super::model_gaps::list(scope, &self.tally),
             "peer_messages": tally.has_peer_messages,
             "unserved": BTreeMap::from_iter(tally.always_failing_functions()),
             "runs": Vec::from_iter(self.findings().iter().map(|finding| &finding.dir)),
-            "findings": scope.has_servers.then(|| self.counts.to_json(&self.findings())),
+            "findings": scope.has_servers.then(|| self.counts.to_json(&self.findings(), &self.accepted_counts())),
         });
         if scope.has_servers {
             let warned = self.error_run.as_ref().map(|run| &run.checked);
@@ -292,7 +307,7 @@ impl HuntOutcome {
     fn headline(&self, verdict: RunVerdict) -> String {
         let (paint, scope) = (Painter::stdout(), &self.scope);
         let mark = match verdict {
-            RunVerdict::Held if self.counts.accepted.values().any(|count| *count > 0) => {
+            RunVerdict::Held if self.accepted_counts().values().any(|count| *count > 0) => {
                 paint.success("✓ only accepted findings")
             }
             RunVerdict::Held if self.error_run.is_some() => {
@@ -349,7 +364,12 @@ impl HuntOutcome {
             NotVaried::write_row(&scope.not_varied, &mut out);
         }
         self.counts.write_rows(&findings, &mut out);
-        self.write_warnings(&mut out);
+        for (text, count) in self.accepted_counts() {
+            let text = format!("{}: {}", pluralize(count, "run"), escape_for_display(text));
+            write_row("accepted", &text, &mut out);
+        }
+        self.observations().iter().for_each(|observed| observed.write_rows(&mut out));
+        self.error_run.iter().for_each(|run| run.write_rows(&mut out));
         out.push('\n');
         out
     }
@@ -378,27 +398,14 @@ impl HuntOutcome {
                 out.push_str("This is not a proof: a longer hunt may still find a bug.");
             }
             RunVerdict::Broken | RunVerdict::NodeError => out.push_str(closing_line(verdict)),
-            _ if stop::is_requested() => out.push_str("The hunt was interrupted."),
-            _ if self.failed_trial.is_some() => {
+            _ if self.failed_trial.is_some() && !stop::is_requested() => {
                 out.extend(self.failed_trial.as_ref().map(FailedTrial::closing_line));
             }
-            RunVerdict::Unknown if !self.undecided.is_empty() => {
-                out.push_str("Some runs had no verdict, so they may hide lost data.");
+            // A finding whose saved run has passed has no observation.
+            _ => {
+                let decisive = self.decisive_observation().map(|observed| observed.kind);
+                out.push_str(decisive.unwrap_or(Observation::NotReproduced).reason());
             }
-            RunVerdict::Unknown => {
-                out.push_str("A violation was seen, but could not be reproduced.");
-            }
-            RunVerdict::NotExercised if self.tally.always_failing_functions().next().is_some() => {
-                out.push_str("Some requests never succeeded, so the guarantee was not tested.");
-            }
-            RunVerdict::NotExercised if self.counts.accepted.values().any(|count| *count > 0) => {
-                out.push_str("Every run had an accepted finding, which may hide others.");
-            }
-            RunVerdict::NotExercised if self.tally.skipped_tests > 0 => {
-                out.push_str("The drivers skipped all their tests, so nothing was tested.");
-            }
-            RunVerdict::NotExercised => out
-                .push_str("No run gave a verdict. Hunt for longer, or use squall test to see why."),
         }
         out
     }
@@ -441,6 +448,9 @@ impl HuntOutcome {
         write_row("verdicts", &format_counts(&tally.verdicts), out);
         if tally.skipped_tests > 0 {
             write_row("skipped", &pluralize(tally.skipped_tests, "test"), out);
+        }
+        for (index, line) in responses::to_lines(&tally.functions).iter().enumerate() {
+            write_command_row(if index == 0 { "responses" } else { "" }, line, out);
         }
         write_row("faults", &format_counts(&tally.faults), out);
         if let Some(runs) = tally.goals.get(RESTARTS) {
@@ -506,97 +516,6 @@ impl HuntOutcome {
             return idle.chain(left_out).chain(commands).collect();
         }
         untried::faults(scope, &self.tally).into_iter().map(|name| (name, "")).collect()
-    }
-
-    /// Appends the warnings about behavior that is wrong in most designs, but not in all.
-    fn write_node_warnings(&self, out: &mut String) {
-        if let Some(file) = &self.scope.unsynced_file {
-            let text = format!(
-                "the node wrote {file} and synced nothing in a trial run, so a power loss could \
-                 undo its writes; to test that, use --nemesis\u{a0}power"
-            );
-            write_row("warning", &escape_for_display(&text), out);
-        }
-
-        let silent = &self.tally.silent_nodes;
-        if !silent.is_empty() {
-            let text = format!(
-                "in {}, {} stopped responding for good, although the faults had ended; does the \
-                 node wait for a lost message without a timeout?",
-                pluralize(silent.values().sum(), "run"),
-                Vec::from_iter(silent.keys().cloned()).join(" or ")
-            );
-            write_row("warning", &escape_for_display(&text), out);
-        }
-        if let Some(dir) = &self.silent_run {
-            write_command_row("", &format!("squall replay {}", quote_path(dir)), out);
-        }
-    }
-
-    /// Appends the warnings, and the `sometimes` assertions that never held.
-    fn write_warnings(&self, out: &mut String) {
-        let tally = &self.tally;
-        // The goals of built-in nodes include features that a workload never uses.
-        let is_own = |name: &str| {
-            self.scope.has_program || self.scope.has_servers && !is_reserved_mark(name)
-        };
-        let goals = tally.goals.iter().filter(|(name, _)| is_own(name) && self.finding.is_none());
-        for (name, _) in goals.filter(|(_, runs)| **runs == 0) {
-            write_row("never true", &format!("sometimes {}", escape_for_display(name)), out);
-        }
-        for (f, error) in tally.always_failing_functions().filter(|_| self.finding.is_none()) {
-            write_row(
-                "untested",
-                &escape_for_display(&format!("every {f} request failed, the first with {error}")),
-                out,
-            );
-        }
-        if tally.has_read_data == Some(false) && self.finding.is_none() {
-            let text = "no read ever returned a written value; does the node store its writes?";
-            write_row("warning", text, out);
-        }
-        if tally.has_peer_messages == Some(false) && self.finding.is_none() {
-            let text = "the nodes never sent each other a message, so no write was replicated";
-            write_row("warning", text, out);
-        }
-        if self.finding.is_none() {
-            self.write_node_warnings(out);
-        }
-        for line in tally.warnings.to_lines("run") {
-            write_row("warning", &line, out);
-        }
-        if let Some(dir) = &self.exception_run {
-            write_command_row("", &format!("see {}/node-logs/", quote_path(dir)), out);
-        }
-        if let Some(run) = &self.error_run {
-            run.write_rows(out);
-        }
-        for (dir, why) in &self.undecided {
-            write_row("unknown", &escape_for_display(why), out);
-            write_command_row("", &quote_path(dir), out);
-        }
-        if tally.slow_recoveries > 0 {
-            let runs = pluralize(tally.slow_recoveries, "run");
-            write_row(
-                "warning",
-                &format!(
-                    "in {runs}, recovery took more than 10 s, as it does when a cache keeps a \
-                     wrong value; to report that as a violation, add --recovery 10"
-                ),
-                out,
-            );
-        }
-        if tally.not_reproduced > 0 {
-            let runs = pluralize(tally.not_reproduced, "run");
-            write_row(
-                "warning",
-                &format!(
-                    "{runs} failed, but passed when repeated: the node is not deterministic; \
-                     try squall test"
-                ),
-                out,
-            );
-        }
     }
 }
 

@@ -174,7 +174,7 @@ impl HuntRequest {
         };
         let (retries, recovery_ms) = (settings.retries, settings.recovery_ms);
         let knobs = settings.knobs.to_object().unwrap_or_default();
-        let mut options = Vec::from_iter(&knobs);
+        let mut options = Vec::from_iter(knobs.iter().filter(|(name, _)| *name != "accepted"));
         options.sort_by_key(|(name, _)| SUBJECT_ORDER.iter().position(|known| known == name));
         let checks = (options, settings.nil_read_is_initial, &settings.law_breaker);
         let clients = (retries, recovery_ms, settings.rpc_timeout_ms, settings.topology.name);

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use squall_workbench::hunt::{DismissalReason, FunctionOutcomes, HuntRun};
 use squall_workbench::server_hunt::{Coverage, SearchedRun};
-use squall_world::real::SKIPPED_TESTS;
+use squall_world::Finding;
+use squall_world::real::{SKIPPED_TESTS, UNLISTED_STATUS};
 use squall_world::variations::Variation;
 
 use super::thoroughness::Thoroughness;
@@ -30,7 +31,7 @@ pub(crate) struct HuntTally {
     pub(crate) faults: BTreeMap<String, u64>,
     /// The number of runs in which each `sometimes` assertion was true.
     pub(crate) goals: BTreeMap<String, u64>,
-    functions: BTreeMap<String, FunctionOutcomes>,
+    pub(super) functions: BTreeMap<String, FunctionOutcomes>,
     /// Whether any read returned a written value, or `None` if no read succeeded.
     #[serde(default)]
     pub(crate) has_read_data: Option<bool>,
@@ -57,9 +58,12 @@ pub(crate) struct HuntTally {
     node_strategies: BTreeMap<String, u64>,
     #[serde(default)]
     pub(crate) strategy_events: BTreeMap<String, u64>,
-    /// For each node, the number of runs after which it never responded again.
+    /// For each entry of `accept` or `--accept`, the number of runs that passed because of it.
     #[serde(default)]
-    pub(crate) silent_nodes: BTreeMap<String, u64>,
+    pub(crate) accepted: BTreeMap<String, u64>,
+    /// The description of each status that a mapping lacks, and that description with its remedy.
+    #[serde(skip)]
+    pub(crate) unlisted_statuses: BTreeMap<String, String>,
     /// The strategy of the first run that failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) finding_strategy: Option<String>,
@@ -95,7 +99,7 @@ impl HuntTally {
             has_peer_messages: run.has_peer_messages,
             warnings,
             node_strategies: [(run.strategy.to_owned(), 1)].into(),
-            silent_nodes: run.silent_node.iter().map(|it| (it.node.clone(), 1)).collect(),
+            accepted: run.accepted.iter().map(|entry| (entry.clone(), 1)).collect(),
             thoroughness: Thoroughness::of_run(run),
             slow_recoveries: (run.dismissal == Some(DismissalReason::SlowRecovery)).into(),
             not_reproduced: (run.dismissal == Some(DismissalReason::NotReproduced)).into(),
@@ -124,6 +128,14 @@ impl HuntTally {
 
         let skipped = result.run.checked.goals.get(SKIPPED_TESTS).copied().unwrap_or(0);
         self.skipped_tests = self.skipped_tests.max(skipped);
+
+        let findings = result.run.checked.findings.iter().map(|(finding, _)| finding);
+        let is_strict = result.run.plan.knobs.checks.fail_on_errors;
+        for Finding { what, help, .. } in
+            findings.filter(|it| is_strict && it.code == UNLISTED_STATUS)
+        {
+            self.unlisted_statuses.entry(what.clone()).or_insert_with(|| format!("{what}; {help}"));
+        }
     }
 
     /// Returns the number of runs of each strategy.
@@ -173,7 +185,7 @@ impl HuntTally {
             (&mut self.goals, later.goals),
             (&mut self.node_strategies, later.node_strategies),
             (&mut self.strategy_events, later.strategy_events),
-            (&mut self.silent_nodes, later.silent_nodes),
+            (&mut self.accepted, later.accepted),
         ] {
             counts.into_iter().for_each(|(name, count)| *sums.entry(name).or_default() += count);
         }

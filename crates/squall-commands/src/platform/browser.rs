@@ -78,6 +78,7 @@ unsupported! {
 #[derive(Clone, Debug)]
 pub(crate) struct Cluster {
     pub(crate) hunt: ServerHunt,
+    pub(crate) requested_faults: Vec<String>,
     pub(crate) left_out: Vec<(String, String)>,
     pub(crate) is_simulated: bool,
     pub(crate) real_time_reason: Option<String>,

@@ -57,6 +57,8 @@ pub(crate) struct Cluster {
     schedule: Schedule,
     /// The faults of `--nemesis`, and the other settings that a hunt needs.
     pub(crate) hunt: ServerHunt,
+    /// The faults that `--nemesis` or the file asks for, as opposed to those of a default hunt.
+    pub(crate) requested_faults: Vec<String>,
     /// The faults that a hunt does not try, each with the reason.
     pub(crate) left_out: Vec<(String, String)>,
     /// Whether the servers run in virtual time.
@@ -127,7 +129,8 @@ impl Cluster {
         check_settings(&file, &settings)?;
         let invalid = |error| Failure::data(file.format_error(&error));
         hunt.exemptions = read_exemptions(&file, &custom_faults).map_err(invalid)?;
-        hunt.accepted = read_accepted(&file).map_err(invalid)?;
+        settings.knobs.checks.accepted.extend(read_accepted(&file).map_err(invalid)?);
+        hunt.accepted.clone_from(&settings.knobs.checks.accepted);
         let mut schedule =
             Schedule::read(&file.settings, &settings.nodes, &custom_faults).map_err(invalid)?;
         let own_kinds = schedule.extra_fault_kinds();
@@ -149,6 +152,8 @@ impl Cluster {
         }
         read_knobs(&file, &mut settings.knobs).map_err(invalid)?;
         settings.knobs.checks.ignored_assertions.clone_from(&args.ignore_assertion);
+        hunt.fails_on_errors = settings.knobs.checks.fail_on_errors;
+        let requested_faults = hunt.faults.clone();
         let is_chosen = args.nemesis.is_some() || file.settings.get("nemesis").is_some();
         let mut left_out = Vec::new();
         if args.is_hunt {
@@ -173,6 +178,7 @@ impl Cluster {
             knob,
             schedule,
             hunt,
+            requested_faults,
             left_out,
             is_simulated,
             shims: shims.filter(|_| is_simulated),
@@ -340,9 +346,8 @@ fn read_knobs(file: &ClusterFile, knobs: &mut Knobs) -> Result<(), Error> {
         knobs.checks.storm_limit = Some(messages.into());
     }
 
-    if let Some(entry) = file.settings.get("fail_on_errors") {
-        knobs.checks.fail_on_errors = entry.flag()?;
-    }
+    knobs.checks.fail_on_errors =
+        file.settings.get("fail_on_errors").map_or(Ok(true), Entry::flag)?;
     Ok(())
 }
 
@@ -422,8 +427,6 @@ fn parse_with_file_defaults(
     hunt.has_operations = !file.operations().is_empty();
     hunt.has_drivers = file.has_drivers();
     hunt.has_check = file.has_check();
-    hunt.fails_on_errors =
-        file.settings.get("fail_on_errors").is_some_and(|entry| entry.flag() == Ok(true));
     hunt.first_commands = file.first_commands();
     Ok((settings, hunt))
 }

@@ -14,7 +14,7 @@ use squall_terminal::files::{self, OutputKind};
 use squall_terminal::out::{escape_for_display, print_stderr, quote_path};
 use squall_terminal::secrets::mask;
 use squall_terminal::stop;
-use squall_workbench::{CheckedRun, RunVerdict};
+use squall_workbench::{CheckedRun, IDLE_FAULT_REMEDY, Observation, RunVerdict};
 use squall_world::Plan;
 
 use super::program::find_starter_script;
@@ -132,6 +132,18 @@ impl JunitReport {
 
     pub(crate) fn add(&mut self, case: TestCase) {
         self.cases.push(case);
+    }
+
+    /// Adds the case of a test with several seeds, in all of which a requested fault was idle.
+    pub(crate) fn add_idle_faults(&mut self, text: &str) {
+        self.add(TestCase {
+            seed: 0,
+            test: Some("faults".to_owned()),
+            verdict: Observation::IdleFault.best_verdict(),
+            reason: Some(text.to_owned()),
+            details: IDLE_FAULT_REMEDY.to_owned(),
+            seconds: None,
+        });
     }
 
     /// Adds a case for each test that failed in a driver of the run that is saved in `dir`, unless

@@ -9,6 +9,7 @@ mod nearby;
 pub(crate) mod next_steps;
 mod program;
 pub mod report;
+pub(crate) mod responses;
 mod screening;
 mod series;
 pub(crate) mod server_report;
@@ -19,6 +20,7 @@ pub(crate) mod unready;
 mod values;
 mod warnings;
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -132,7 +134,7 @@ fn run_request(
     let mut last = RunVerdict::Held;
     for _ in 0..request.test_count {
         let seed = request.seed.unwrap_or_else(random_seed);
-        (last, _) = run_seed(&mut request, seed, junit.as_mut())?;
+        last = run_seed(&mut request, seed, junit.as_mut())?.verdict;
         if stop::is_requested() || last != RunVerdict::Held {
             break;
         }
@@ -174,13 +176,25 @@ fn prepare_sweep(request: &mut TestRequest, seed: u64) -> Result<Option<SharedLa
     Ok(None)
 }
 
-/// Plans, executes, checks, saves and reports one run. Returns the verdict and the replay command.
+/// The result of one seed.
+struct SeedOutcome {
+    verdict: RunVerdict,
+    replay_command: String,
+    /// The number of faults that took effect, by kind.
+    faults: BTreeMap<String, u64>,
+}
+
+/// Plans, executes, checks, saves and reports one run.
 fn run_seed(
     request: &mut TestRequest,
     seed: u64,
     junit: Option<&mut JunitReport>,
-) -> Result<(RunVerdict, String), Failure> {
-    let mut plan = Arc::new(request.generate_plan(seed));
+) -> Result<SeedOutcome, Failure> {
+    let mut plan = request.generate_plan(seed);
+    if request.seeds.is_none() {
+        plan.knobs.checks.requested_faults = request.requested_faults();
+    }
+    let mut plan = Arc::new(plan);
     let store = Store::new(&request.store);
     let run_dir = store.create_run(&plan.workload, &run_dir_name())?;
     if request.is_json {
@@ -228,13 +242,13 @@ fn run_seed(
         let naming = if is_only { RunNaming::Latest } else { RunNaming::Path };
         ending::print_slow(&headline, &|| report::format_report(&data, &minimal, naming))?;
     }
-    let repro_instructions = format!("squall replay {}", quote_path(&run_dir.path));
+    let replay_command = format!("squall replay {}", quote_path(&run_dir.path));
     if let Some(junit) = junit {
         let details = match checked.verdict {
             RunVerdict::Held => String::new(),
             _ => {
                 let report = report::format_report(&data, &minimal, RunNaming::Path);
-                format!("{repro_instructions}\n\n{}", report.into_string())
+                format!("{replay_command}\n\n{}", report.into_string())
             }
         };
         let seconds = Some(wall_time.as_secs_f64());
@@ -248,7 +262,7 @@ fn run_seed(
         });
         junit.add_driver_tests(&plan, &checked, &run_dir.path, Some(wall_time));
     }
-    Ok((checked.verdict, repro_instructions))
+    Ok(SeedOutcome { verdict: checked.verdict, replay_command, faults: checked.faults })
 }
 
 /// Runs a plan, checks the result, and saves it with its diagrams in the run's directory. For real

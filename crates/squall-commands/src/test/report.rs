@@ -9,14 +9,16 @@ use std::time::Duration;
 use serde_json::json;
 use squall_check::{Outcome, Reason, Remedy, Verdict};
 use squall_history::{Kind, Value, strip_colors, wrap_text};
+use squall_workbench::hunt::outcomes_by_function;
 use squall_workbench::{
-    AssertionResult, CheckedRun, MinimizedPlan, POWER, RunVerdict, is_fault_inapplicable,
-    metric_value,
+    AssertionResult, CheckedRun, MinimizedPlan, Observation, POWER, RunVerdict,
+    is_fault_inapplicable, metric_value,
 };
 use squall_world::real::{APPLICATION_ERROR, CHECK_RUNS, is_reserved_mark};
 use squall_world::{ClockKind, End, Finding, Plan};
 
 use super::next_steps::format_next_steps;
+use super::responses;
 use super::server_report as servers;
 use super::suggestion::{Suggestion, SuggestionGoal};
 use crate::closing_line::closing_line;
@@ -116,7 +118,9 @@ fn format_report_body(data: &ReportData<'_>, last: &str) -> String {
         write_paragraph(2, &doubt, &mut text);
         text.push('\n');
     }
-    if let Some(meaning) = verdict_explanation(verdict) {
+    let has_unlisted_status = verdict == RunVerdict::Unknown && !data.checked.is_undecided();
+    let meaning = has_unlisted_status.then(|| Observation::UnlistedStatus.reason());
+    if let Some(meaning) = meaning.or_else(|| verdict_explanation(verdict)) {
         write_paragraph(2, meaning, &mut text);
         text.push('\n');
     }
@@ -506,6 +510,10 @@ fn write_metrics(data: &ReportData<'_>, paint: Painter, out: &mut String) {
     row("operations", &format!("{invoked}: {ok} ok, {fail} failed, {info} unknown"));
     if checked.has_servers() {
         servers::report_rows(data.plan, checked).iter().for_each(|(name, text)| row(name, text));
+        let lines = responses::to_lines(&outcomes_by_function(data.plan, checked));
+        for (index, line) in lines.iter().enumerate() {
+            row(if index == 0 { "responses" } else { "" }, line);
+        }
         if data.subcommand == "analyze" && checked.goals.contains_key(CHECK_RUNS) {
             row("check", "its saved result is shown; squall replay runs it again");
         }
@@ -547,6 +555,7 @@ fn write_metrics(data: &ReportData<'_>, paint: Painter, out: &mut String) {
         write_fault_warnings(data, paint, &mut row);
     }
     servers::errors(data).iter().for_each(|(name, text)| row(name, text));
+    write_acceptances(checked, &mut row);
     write_unmet_goals(data, paint, &mut row);
     write_engine(data.plan, &mut row);
     let seconds = data.wall_time.as_secs_f64();
@@ -562,6 +571,15 @@ fn write_metrics(data: &ReportData<'_>, paint: Painter, out: &mut String) {
         row("", &format!("using real time: {}", escape_for_display(why)));
     }
     out.push('\n');
+}
+
+/// Adds a row for each entry of `accept` or `--accept` that has matched, with its first match.
+fn write_acceptances(checked: &CheckedRun, row: &mut dyn FnMut(&str, &str)) {
+    let mut entries = std::collections::BTreeSet::new();
+    for acceptance in checked.accepted.iter().filter(|it| entries.insert(&it.entry)) {
+        let lines = wrap_text(&escape_for_display(&acceptance.text), COLUMNS - MARGIN, "");
+        row("accepted", &lines.join(&format!("\n{:MARGIN$}", "")));
+    }
 }
 
 /// Adds rows about triggers that never fired, and `sometimes` assertions that were never true.
@@ -704,5 +722,6 @@ pub(crate) fn format_json_output(data: &ReportData<'_>) -> (String, serde_json::
     if plan.has_servers() {
         line["errors"] = servers::errors_to_json(checked);
     }
+    line["responses"] = responses::to_json(&outcomes_by_function(plan, checked));
     (out, line)
 }

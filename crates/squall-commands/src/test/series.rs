@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::ops::Range;
 
-use squall_workbench::RunVerdict;
+use squall_workbench::{IDLE_FAULT_REMEDY, Observation, RunVerdict, describe_idle_faults};
 
 use super::command_line::CommandLine;
 use super::junit::JunitReport;
 use super::report::{MARGIN, format_seeds_headline};
-use super::{TestRequest, run_seed};
+use super::{SeedOutcome, TestRequest, run_seed};
 use crate::closing_line::closing_line;
 use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{Painter, escape_for_display, print_stderr, print_stdout};
@@ -35,17 +35,29 @@ pub(super) fn run(
     let mut words: BTreeMap<RunVerdict, u64> = BTreeMap::new();
     // Track the worst run, which determines the overall verdict.
     let (mut worst, mut again) = (RunVerdict::Held, None);
+    let mut struck = BTreeMap::new();
     for seed in seeds.clone() {
-        let (verdict, replay) = run_seed(request, seed, junit.as_mut())?;
+        let SeedOutcome { verdict, replay_command, faults } =
+            run_seed(request, seed, junit.as_mut())?;
+        struck.extend(faults);
         *words.entry(verdict).or_default() += 1;
         if verdict > worst {
-            (worst, again) = (verdict, Some(replay));
+            (worst, again) = (verdict, Some(replay_command));
         }
         if stop::is_requested() || matches!(worst, RunVerdict::Broken | RunVerdict::NodeError) {
             break;
         }
     }
-    if let Some(junit) = junit {
+
+    let accepted = &settings.knobs.checks.accepted;
+    let idle = describe_idle_faults(&request.requested_faults(), &struck, accepted);
+    let idle = idle.filter(|_| worst == RunVerdict::Held);
+    if let Some(text) = &idle {
+        worst = Observation::IdleFault.best_verdict();
+        print_stderr(&format!("squall: {}; {IDLE_FAULT_REMEDY}", escape_for_display(text)));
+    }
+    if let Some(mut junit) = junit {
+        idle.iter().for_each(|text| junit.add_idle_faults(text));
         junit.write(settings.workload.name, worst)?;
     }
     if !request.is_json {

@@ -185,6 +185,23 @@ impl TestRequest {
             None => plan,
         }
     }
+
+    /// Returns the faults that must each take effect in some run.
+    pub(crate) fn requested_faults(&self) -> Vec<String> {
+        match &self.cluster {
+            Some(cluster) => cluster.requested_faults.clone(),
+            None => self.settings.fault_names().into_iter().map(str::to_owned).collect(),
+        }
+    }
+}
+
+fn parse_knobs(args: &TestArgs, workload: &Workload) -> Result<Knobs, Failure> {
+    if args.accept.iter().any(|text| text.trim().is_empty()) {
+        return Err(Failure::usage("--accept: an empty text would accept every finding"));
+    }
+    let mut knobs = parse_workload_options(args, workload)?;
+    knobs.checks.accepted = args.accept.iter().map(|text| text.trim().to_owned()).collect();
+    Ok(knobs)
 }
 
 /// Rejects a cluster that cannot fit in memory. Every node receives the names of all the others, so
@@ -402,7 +419,7 @@ fn parse_settings_for_nodes(
         topology: parse_topology(&args.topology)?,
         concurrency: parse_concurrency(args.concurrency.as_deref(), workload, nodes.len() as u64)?,
         asserts: parse_assertions(args, workload)?,
-        knobs: parse_workload_options(args, workload)?,
+        knobs: parse_knobs(args, workload)?,
         command_names: Vec::new(),
         fixed: std::iter::empty().collect(),
         availability: parse_availability(args.availability.as_deref())?,

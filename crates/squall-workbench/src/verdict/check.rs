@@ -10,8 +10,8 @@ use squall_check::{Anomaly, FaultSpan, Outcome, Verdict, answers, truncation_spa
 use squall_collections::SortedSet;
 use squall_history::{Event, History, Name, Value, trace};
 use squall_world::knobs::Knobs;
-use squall_world::real::{APPLICATION_ERROR, MESSAGE_STORM, NOT_READY};
-use squall_world::{DATA_RACE, End, Finding, Plan, Report};
+use squall_world::real::{APPLICATION_ERROR, MESSAGE_STORM, NOT_READY, UNLISTED_STATUS};
+use squall_world::{End, Finding, Plan, Report};
 
 use crate::plan::asserts::{Assertion, metric_value};
 use crate::plan::nodes;
@@ -19,10 +19,12 @@ use crate::plan::workloads::{self, CheckerInput, Workload};
 use crate::run::clock::describe_real_clock_use;
 use crate::run::history::build_history;
 use crate::run::history::without_final_reads;
+use crate::verdict::decision::{self, Acceptance, Circumstances};
 use crate::verdict::fault_spans;
+use crate::verdict::hangs;
 use crate::verdict::liveness;
 use crate::verdict::maelstrom;
-use crate::verdict::progress::{check_progress, has_silent_node, is_baseline};
+use crate::verdict::progress::{check_progress, is_baseline};
 use crate::verdict::recovery;
 use crate::verdict::requests;
 use crate::verdict::results::{self, ResultInputs, RunVerdict};
@@ -44,6 +46,8 @@ pub struct CheckedRun {
     pub asserted: Vec<AssertionResult>,
     /// Findings about nodes and their output, deduplicated, each with its count.
     pub findings: Vec<(Finding, u64)>,
+    /// The findings and anomalies that the plan accepts. They are not listed with the others.
+    pub accepted: Vec<Acceptance>,
     /// Nodes that exited on their own.
     pub exits: Vec<(String, String)>,
     /// How the run ended.
@@ -187,6 +191,17 @@ impl CheckedRun {
         first.is_some_and(|anomaly| *anomaly.class == servers::SERVER_ERROR)
     }
 
+    /// Returns whether a guarantee is unknown, or the run ended early without a failure. More time
+    /// might then give a verdict.
+    #[must_use]
+    pub fn is_undecided(&self) -> bool {
+        let mut findings = self.findings.iter().map(|(finding, _)| finding);
+        let has_other_cause = findings.any(|finding| finding.code == UNLISTED_STATUS)
+            && self.end == End::Done
+            && self.promises.iter().all(|(_, outcome)| outcome.verdict != Verdict::Unknown);
+        self.verdict == RunVerdict::Unknown && !has_other_cause
+    }
+
     /// Returns why the plan cannot run in virtual time, if this run ended for such a reason.
     #[must_use]
     pub fn real_time_reason(&self) -> Option<String> {
@@ -233,7 +248,9 @@ impl CheckedRun {
         let anomaly = outcomes().find_map(|outcome| outcome.anomalies.first());
         let own = self.findings.iter().find(|(finding, _)| finding.is_assertion());
         // An application's error is an anomaly if it affects the verdict.
-        let cause = self.findings.iter().find(|(finding, _)| finding.code != APPLICATION_ERROR);
+        let causes = || self.findings.iter().filter(|(it, _)| it.code != APPLICATION_ERROR);
+        let cause = causes().find(|(it, _)| it.code != UNLISTED_STATUS);
+        let cause = cause.or_else(|| causes().next().filter(|_| !self.is_undecided()));
         let finding = || cause.map(|(finding, _)| finding.to_string());
         let assertion = || {
             let mut wrong = self.asserted.iter().filter(|it| it.verdict != Verdict::Held);
@@ -360,17 +377,15 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
     requests::remove_reported_exceptions(&mut run.findings, &promised.findings);
     let mut findings = run.findings.clone();
     findings.extend(promised.findings);
-    let mut decisive = Cow::Borrowed(&findings[..]);
     if plan.knobs.checks.maelstrom_checks {
         maelstrom::excuse_anomalies(plan, &run.history, &mut promised.guarantees);
-        decisive.to_mut().retain(|(finding, _)| !maelstrom::is_stricter(finding));
     }
-    let verdict = match overall_verdict(&promised.guarantees, &decisive, &run) {
-        RunVerdict::Held | RunVerdict::NotExercised if has_silent_node(plan, &run.history) => {
-            RunVerdict::NodeError
-        }
-        verdict => verdict,
-    };
+    let mut accepted = decision::take_accepted_anomalies(plan, &mut promised.guarantees);
+
+    let hung_nodes = hangs::find_hung_nodes(plan, &run);
+    hangs::add_findings(plan, &hung_nodes, &mut findings, run.findings.len());
+    let circumstances = Circumstances { plan, run: &run, hung_nodes: &hung_nodes };
+
     let (guarantees, statistics) = (&promised.guarantees, &promised.statistics);
     let results = results::build_result_map(&ResultInputs {
         plan,
@@ -379,6 +394,14 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
         statistics,
         findings: &findings,
     });
+    let taken = circumstances.take_accepted(&mut findings);
+    let verdict = circumstances.verdict(guarantees, &findings, &taken);
+    for (_, acceptance) in taken {
+        if accepted.iter().all(|known| !acceptance.text.ends_with(&known.text)) {
+            accepted.push(acceptance);
+        }
+    }
+
     let asserted = check_assertions(plan, &results);
     let verdict = apply_assertions(verdict, &asserted, has_begun);
     let mut faults = run.fault_counts;
@@ -392,6 +415,7 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
         promises: promised.guarantees,
         asserted,
         findings,
+        accepted,
         exits: run.exits,
         goals: run.goals,
         unmet: run.unmet_goals,
@@ -403,13 +427,6 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
     }
     .with_verdict()
 }
-
-/// Findings that make the verdict `node error`: output that is not a message (SQ01), a failed start
-/// (SQ02, SQ03, SQ09, SQ31), a malformed message (SQ04), a crash (SQ06), an undefined error code
-/// (SQ10) and a message storm (SQ13).
-pub(crate) const NODE_ERRORS: &[&str] =
-    &["SQ01", "SQ02", "SQ03", "SQ04", "SQ06", "SQ09", "SQ10", "SQ13", NOT_READY, DATA_RACE];
-const DUPLICATE_RESPONSE: &str = "SQ05";
 
 /// Functions whose refusals count as results in `stats`, as in Maelstrom's.
 const REFUSABLE_FUNCTIONS: &[Name] = &[Cow::Borrowed("cas")];
@@ -495,48 +512,10 @@ fn run_checkers(plan: &Plan, run: &RunRecord, cores: CounterexampleSearch) -> Ch
     let has_begun = history.events.iter().any(|event| event.process.is_client());
     // A hunt arms faults that may find nothing to interrupt.
     let expects_faults = has_only_drivers || has_begun && (!knobs.hunt || plan.has_servers());
-    if let Some(outcome) =
-        fault_spans::not_exercised_outcome(plan, &run.fault_counts).filter(|_| expects_faults)
-    {
-        guarantees.push((FAULTS_TAKE_EFFECT, outcome));
-    }
+    let idle = fault_spans::not_exercised_outcome(plan, run).filter(|_| expects_faults);
+    guarantees.extend(idle.map(|outcome| (FAULTS_TAKE_EFFECT, outcome)));
     others.push(("exceptions", statistics::exceptions(history)));
     CheckResults { guarantees, statistics: others, findings }
-}
-
-/// Returns the verdict of a run. The first matching row applies:
-///
-/// | condition | verdict |
-/// |---|---|
-/// | a guarantee is violated, or an assertion in a node failed | broken |
-/// | a node did not start, crashed or violated the protocol; a message storm | node error |
-/// | the run ended before its clients finished | unknown |
-/// | otherwise | the worst outcome of any guarantee |
-///
-/// A node error never hides or excuses a violation. If a node fails to start, no operation runs, so
-/// no guarantee can be violated.
-fn overall_verdict(
-    promises: &[(&'static str, Outcome)],
-    findings: &[(Finding, u64)],
-    run: &RunRecord,
-) -> RunVerdict {
-    let verdict = promises.iter().map(|(_, outcome)| outcome.verdict).max();
-    let has = |code: &str| findings.iter().any(|(finding, _)| finding.code == code);
-    if verdict == Some(Verdict::Broken)
-        || findings.iter().any(|(it, _)| it.is_assertion())
-        || has(recovery::NOT_CONVERGED)
-    {
-        return RunVerdict::Broken;
-    }
-    // After a fault, a correct node may answer a duplicated or retransmitted request twice.
-    let has_answered_twice = has(DUPLICATE_RESPONSE) && run.fault_spans.is_empty();
-    if !run.exits.is_empty() || has_answered_twice || NODE_ERRORS.iter().copied().any(has) {
-        return RunVerdict::NodeError;
-    }
-    if run.end != End::Done {
-        return RunVerdict::Unknown;
-    }
-    verdict.map_or(RunVerdict::Unknown, RunVerdict::from)
 }
 
 /// Merges equal findings about the same node and counts them.

@@ -9,11 +9,17 @@ use squall_history::Value;
 use squall_node::ActorId;
 use squall_world::faults::{self, FAULTS, Family, Fault, FaultAction, FaultKind};
 use squall_world::{
-    ClockKind, EventPlan, HistoryRecord, LifecycleTransition, Plan, RecordKind, node_id,
+    ClockKind, End, EventPlan, HistoryRecord, LifecycleTransition, Plan, RecordKind, node_id,
 };
 
 pub use crate::plan::server_faults::POWER;
 use crate::run::clients::Timeouts;
+use crate::verdict::observations::{Observation, describe_idle_faults};
+use crate::verdict::run_record::RunRecord;
+
+/// The advice for a test in which a requested fault never took effect.
+pub const IDLE_FAULT_REMEDY: &str =
+    "run longer (--time-limit), lower --nemesis-interval, or remove it from --nemesis";
 
 /// Returns the periods in which faults were in force.
 ///
@@ -185,11 +191,21 @@ pub fn is_fault_inapplicable(plan: &Plan, fault: &str) -> bool {
         && plan.nodes.iter().all(|node| knobs.is_program(node))
 }
 
-/// Returns a `not exercised` outcome if the plan has faults but none of them took effect.
-pub(crate) fn not_exercised_outcome(
-    plan: &Plan,
-    counts: &BTreeMap<String, u64>,
-) -> Option<Outcome> {
+/// Returns a `not exercised` outcome if none of the plan's faults took effect, or if one of those
+/// that the user asked for did not.
+pub(crate) fn not_exercised_outcome(plan: &Plan, run: &RunRecord) -> Option<Outcome> {
+    let (counts, checks) = (&run.fault_counts, &plan.knobs.checks);
+    let outcome = check_planned_faults(plan, counts).or_else(|| {
+        let text = describe_idle_faults(&checks.requested_faults, counts, &checks.accepted)?;
+        (run.end == End::Done).then(|| idle_outcome(text, IDLE_FAULT_REMEDY))
+    })?;
+
+    let text = outcome.reason.as_ref().map_or("", |reason| &reason.text);
+    let is_accepted = Observation::IdleFault.find_acceptance(text, &checks.accepted).is_some();
+    (!is_accepted).then_some(outcome)
+}
+
+fn check_planned_faults(plan: &Plan, counts: &BTreeMap<String, u64>) -> Option<Outcome> {
     if let Some(outcome) = super::servers::check_faults_exercised(plan, counts) {
         return Some(outcome);
     } else if plan.events.is_empty() || !counts.is_empty() {
@@ -207,19 +223,18 @@ pub(crate) fn not_exercised_outcome(
     } else {
         "use more nodes (--node-count) or more time (--time-limit)"
     };
-    let reason = Reason {
-        code: ReasonCode::Empty,
-        text: format!("no fault took effect: {}", planned.join(", ")),
-        how_to_decide: how_to_decide.to_owned(),
-        numbers: Vec::new(),
-    };
-    Some(Outcome {
+    Some(idle_outcome(format!("no fault took effect: {}", planned.join(", ")), how_to_decide))
+}
+
+fn idle_outcome(text: String, how_to_decide: &str) -> Outcome {
+    let how_to_decide = how_to_decide.to_owned();
+    Outcome {
         verdict: Verdict::NotExercised,
         result: Value::Nil,
         anomalies: Vec::new(),
-        reason: Some(reason),
+        reason: Some(Reason { code: ReasonCode::Empty, text, how_to_decide, numbers: Vec::new() }),
         problems: Vec::new(),
-    })
+    }
 }
 
 #[cfg(test)]

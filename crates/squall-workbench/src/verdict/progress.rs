@@ -2,10 +2,7 @@
 
 use squall_check::{Outcome, Verdict, progress};
 use squall_history::History;
-use squall_workload::CRASH;
 use squall_world::Plan;
-
-use super::requests::is_unanswered;
 
 /// The length and the request rate of a hunt's baseline runs.
 pub(crate) const BASELINE_MS: u64 = 10_000;
@@ -18,26 +15,6 @@ pub(crate) fn is_baseline(plan: &Plan) -> bool {
         && plan.phases.main_ms >= BASELINE_MS
         && plan.ops.gap_max_ns >= 2_000_000_000 / BASELINE_RATE
         && plan.knobs.clients.asks.is_none()
-}
-
-/// Returns whether a node left all its requests unanswered for most of a hunt's baseline run. Even
-/// a node that may not serve clients can refuse them.
-pub(crate) fn has_silent_node(plan: &Plan, history: &History) -> bool {
-    if !is_baseline(plan) || !plan.edits.is_empty() || plan.has_servers() {
-        return false;
-    }
-    let knobs = &plan.knobs;
-    if !knobs.hunt || knobs.checks.maelstrom_checks {
-        return false;
-    }
-    let operations = history.operations().list;
-    plan.nodes.iter().any(|node| {
-        let own = operations.iter().filter(|it| it.invocation.node.as_deref() == Some(node));
-        let sent = own.filter(|it| it.f() != CRASH && it.completion.is_some());
-        let ignored: Vec<_> = sent.rev().take_while(|it| is_unanswered(it)).collect();
-        let middle_ns = plan.phases.main_ms * 1_000_000 / 2;
-        matches!(ignored[..], [_, .., first] if first.invocation.time < middle_ns)
-    })
 }
 
 /// Checks the final requests. A hunt knows nothing about a user's design, in which only a leader

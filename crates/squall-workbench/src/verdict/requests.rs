@@ -17,7 +17,7 @@ use crate::run::clients::REQUEST_FIELD;
 use crate::run::errors::{self, NET_TIMEOUT};
 
 /// The finding code for requests that got no response.
-const UNANSWERED: &str = "SQ07";
+pub(super) const UNANSWERED: &str = "SQ07";
 /// The finding code for request types that were always refused.
 const REFUSED: &str = "SQ11";
 /// The finding code for requests between nodes that were refused.

@@ -29,6 +29,7 @@ use crate::run::history::build_history;
 use crate::verdict::check::merge_findings;
 use crate::verdict::fault_spans;
 use crate::verdict::liveness;
+use crate::verdict::observations::Observation;
 use crate::verdict::requests::EXCEPTION;
 use crate::verdict::results;
 
@@ -323,42 +324,6 @@ struct FindingRecord {
     judged: bool,
 }
 
-/// All finding codes.
-const FINDING_CODES: &[&str] = &[
-    "SQ01",
-    "SQ02",
-    "SQ03",
-    "SQ04",
-    "SQ05",
-    "SQ06",
-    "SQ07",
-    "SQ08",
-    "SQ09",
-    "SQ10",
-    "SQ11",
-    "SQ12",
-    "SQ13",
-    "SQ14",
-    "SQ16",
-    squall_world::real::BYPASS,
-    squall_world::real::REFUSES_WRITES,
-    squall_world::real::FOLLOWER_DOWN,
-    squall_world::real::CHECK_FAILED,
-    squall_world::real::CHECK_UNSETTLED,
-    squall_world::real::CHECK_CRASHED,
-    squall_world::real::NEVER_FINISHES,
-    squall_world::real::NEVER_RECOVERS,
-    squall_world::real::NOT_READY,
-    squall_world::real::APPLICATION_ERROR,
-    squall_world::real::PROBE_LOST,
-    squall_world::real::PROBE_UNREAD,
-    OWN_TIME,
-    squall_world::DATA_RACE,
-    "always",
-    squall_world::monitor::BROKEN_RULE,
-    "replicated",
-];
-
 /// The text of checker findings in older versions, which did not mark them as `judged`.
 const LEGACY_CHECKER_TEXT: &str = "a request had no reply, and no fault was in force";
 
@@ -370,7 +335,7 @@ impl FindingRecord {
 
     fn into_finding(self) -> Option<(Finding, u64)> {
         let Self { code, node, line_no, column, raw, what, help, count, judged: _ } = self;
-        let code = FINDING_CODES.iter().find(|known| **known == code)?;
+        let code = Observation::from_code(&code)?.codes().iter().find(|known| **known == code)?;
         Some((Finding { code, node, line_no, column, raw, what, help }, count))
     }
 }

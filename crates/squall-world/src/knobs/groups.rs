@@ -108,6 +108,12 @@ pub struct CheckKnobs {
     pub maelstrom_checks: bool,
     /// The lesson and the star whose invariants the run must satisfy.
     pub invariants: Option<String>,
+    /// The texts that identify the findings and anomalies that do not count.
+    pub accepted: Vec<String>,
+    /// The faults that must each take effect in this run.
+    pub requested_faults: Vec<String>,
+    /// Whether every node must respond to its final requests, if only with an error.
+    pub requires_responses: bool,
     /// Whether an application's errors in a run without faults are violations.
     pub fail_on_errors: bool,
     /// The longest wait for a `check` in virtual time, in seconds. It enables the findings about

@@ -21,6 +21,7 @@ const ERROR_CODES: &[(&str, u64)] = &[
     ("txn-conflict", code::TXN_CONFLICT),
     ("not-yet", code::NOT_YET),
     ("unknown", crate::UNKNOWN_OUTCOME_CODE),
+    ("bug", crate::BUG_CODE),
 ];
 
 /// The keys with which a case tests the body.

@@ -109,6 +109,7 @@ fn interpret(
     let Some(case) = route.find_case(reply) else { return Err(indeterminate_error(text())) };
     let selectors = match &case.outcome {
         StatusOutcome::Success(selectors) => selectors,
+        StatusOutcome::Error(crate::BUG_CODE) => return Err(refusal(crate::BUG_CODE, text())),
         // The status of the page after a redirect does not show that the request had no effect.
         StatusOutcome::Error(_) if reply.follows_action && !case.has_conditions() => {
             return Err(indeterminate_error(text()));

@@ -3,6 +3,7 @@
 //! - A 5xx status is an error, unless the mapping lists it or the servers were still starting.
 //! - So is an exception that a framework or a runtime logs as unhandled, unless it belongs to an
 //!   excused status, or squall's own clients may have caused it.
+//! - So is a hang.
 //! - Any other stack trace can only explain a status, since the application may have handled it.
 
 use squall_collections::{SortedMap, sort};
@@ -59,7 +60,10 @@ impl ApplicationError<'_> {
         let operation = self.request.map_or("", |request| &request.operation);
         match self.trace {
             Some(trace) => exception_name(trace),
-            None => format!("HTTP {} for {operation}", status.map_or(0, |status| status.code)),
+            None => match status {
+                Some(status) => format!("HTTP {} for {operation}", status.code),
+                None => format!("no response to {operation}"),
+            },
         }
     }
 
@@ -100,7 +104,7 @@ pub(super) fn find_errors(record: &Record, has_warmed_up: bool) -> Vec<Applicati
         let trace = paired.map(|(_, trace)| trace);
         let is_error = match request.kind {
             FailureKind::UnexpectedStatus => has_warmed_up || !precedes_readiness(record, request),
-            FailureKind::ExpectedStatus => false,
+            FailureKind::ExpectedStatus | FailureKind::UnlistedStatus => false,
             FailureKind::Other => trace.is_some_and(is_unhandled),
         };
         if is_error {
@@ -120,8 +124,24 @@ pub(super) fn find_errors(record: &Record, has_warmed_up: bool) -> Vec<Applicati
         }
     }
 
+    let hung = record.overdue.hung.as_ref();
+    errors.extend(hung.map(|it| ApplicationError {
+        node: it.node,
+        request: Some(it),
+        trace: None,
+    }));
+
     sort::by_key(&mut errors, |error| (error.trace.is_none(), error.time_ms()));
     errors
+}
+
+/// Returns the requests with a status below 500 that the mapping lacks, unless the servers were
+/// still starting.
+pub(super) fn find_unlisted_statuses(
+    record: &Record,
+    has_warmed_up: bool,
+) -> impl Iterator<Item = &FailedRequest> {
+    record.unlisted.iter().filter(move |it| has_warmed_up || !precedes_readiness(record, it))
 }
 
 /// Returns the traces of all nodes, sorted by time.

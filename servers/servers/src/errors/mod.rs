@@ -1,33 +1,35 @@
 //! Watches for an application's errors while no fault can have caused them: responses with an
-//! unexpected 5xx status, and exceptions that nothing has caught.
+//! unexpected status, exceptions that nothing has caught, and hangs.
 //!
 //! The watch lasts from the start of the load until the first fault or the end of the final
-//! requests. It sends nothing to the World and sets no timer, so it has no effect on a run's hash.
-//! `causes.rs` decides afterward which observations are errors.
+//! requests. It sends nothing to the World. `causes.rs` decides afterward which observations are
+//! errors.
 
 mod causes;
 mod excerpts;
+mod hangs;
 mod rejections;
 
 use std::cell::RefCell;
 
 use serde_json::Value;
-use squall_clients::HttpStatus;
+use squall_clients::{BUG_CODE, HttpStatus};
 use squall_collections::{SortedMap, SortedSet};
 use squall_node::{Refusal, code};
 use squall_world::exception::stack_traces::StackTraceScanner;
 use squall_world::operations::OperationSpec;
 use squall_world::real::{
-    APPLICATION_ERROR, ERROR_REQUEST_PREFIX, REFUSES_WRITES, REJECTED_WRITES,
-    RESPONSES_BEFORE_FAULTS,
+    APPLICATION_ERROR, ERROR_REQUEST_PREFIX, NO_STATUS, REFUSES_WRITES, REJECTED_WRITES,
+    RESPONSES_BEFORE_FAULTS, RESPONSES_PREFIX, UNLISTED_STATUS,
 };
 use squall_world::{Finding, Plan};
-use tokio::sync::{Mutex, MutexGuard};
+use tokio::sync::{Mutex, MutexGuard, Notify};
 use tokio::time::Instant;
 
 use self::causes::{ApplicationError, exception_name};
 pub use self::excerpts::LogExcerpt;
 pub(crate) use self::excerpts::add_server_logs;
+use self::hangs::OverdueRequests;
 use self::rejections::Rejections;
 use crate::new_finding;
 use crate::runtime::{Observations, RuntimeConfig};
@@ -45,6 +47,9 @@ pub(crate) struct ErrorWatch {
     record: RefCell<Record>,
     /// The right to send a request, if requests must not overlap.
     turn: Option<Mutex<()>>,
+    ended: Notify,
+    /// The number of responses to each operation in the whole run, by their HTTP status.
+    statuses: RefCell<SortedMap<(String, Option<u16>), u64>>,
 }
 
 /// The observations. Times are in ms since the start of the load.
@@ -64,6 +69,9 @@ struct Record {
     /// The requests with a 5xx status or without any, in the order in which they ended.
     failures: Vec<FailedRequest>,
     failure_counts: SortedMap<FailureKind, usize>,
+    /// The requests with any other status that the mapping lacks.
+    unlisted: Vec<FailedRequest>,
+    overdue: OverdueRequests,
     responses: u64,
     rejections: Rejections,
 }
@@ -76,6 +84,7 @@ pub(crate) struct Submission {
     pub(crate) history_ns: u64,
 }
 
+#[derive(Clone)]
 struct FailedRequest {
     node: usize,
     operation: String,
@@ -90,10 +99,12 @@ struct FailedRequest {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum FailureKind {
-    /// A 5xx status that the mapping lacks.
+    /// A 5xx status that the mapping lacks, or any status that it calls a bug.
     UnexpectedStatus,
     /// A 5xx status that the mapping lists.
     ExpectedStatus,
+    /// Any other status that the mapping lacks.
+    UnlistedStatus,
     /// An unknown outcome without a status, such as a closed connection or a timeout.
     Other,
 }
@@ -121,6 +132,8 @@ impl ErrorWatch {
             project,
             record: RefCell::new(Record { logs, ..Record::default() }),
             turn: config.plan.knobs.clients.one_at_a_time.then(Mutex::default),
+            ended: Notify::new(),
+            statuses: RefCell::default(),
         }
     }
 
@@ -148,7 +161,63 @@ impl ErrorWatch {
     }
 
     pub(crate) fn end(&self) {
-        self.record.borrow_mut().has_ended = true;
+        let record = &mut *self.record.borrow_mut();
+        let now_ms = record.now_ms();
+        record.overdue.detect_hang(now_ms);
+        record.has_ended = true;
+        self.ended.notify_waiters();
+    }
+
+    pub(crate) async fn wait_for_end(&self) {
+        if !self.has_ended() {
+            self.ended.notified().await;
+        }
+    }
+
+    /// Notes that a request's client has timed out. Returns a key if the request should stay open.
+    pub(crate) fn record_overdue(
+        &self,
+        node: usize,
+        request: &Value,
+        submission: Submission,
+    ) -> Option<u64> {
+        let mut record = self.record.borrow_mut();
+        let overdue = FailedRequest {
+            node,
+            operation: operation_of(request).to_owned(),
+            kind: FailureKind::Other,
+            status: None,
+            text: String::new(),
+            history_ns: submission.history_ns,
+            sent_ms: record.ms_at(submission.at),
+            ended_ms: record.now_ms(),
+        };
+        record.is_watching().then(|| record.overdue.add(overdue))
+    }
+
+    pub(crate) fn record_late_response(&self, key: u64) {
+        let mut record = self.record.borrow_mut();
+        if record.is_watching() {
+            let now_ms = record.now_ms();
+            record.overdue.record_response(key, now_ms);
+        }
+    }
+
+    /// Returns whether only more time can show if the application has hung.
+    pub(crate) fn may_have_hung(&self) -> bool {
+        let mut record = self.record.borrow_mut();
+        if !record.is_watching() {
+            return false;
+        }
+        let now_ms = record.now_ms();
+        record.overdue.detect_hang(now_ms);
+        record.overdue.is_pending()
+    }
+
+    /// Counts the response that a client has received, even after the watch has ended.
+    pub(crate) fn count_response(&self, request: &Value, status: Option<&HttpStatus>) {
+        let key = (operation_of(request).to_owned(), status.map(|status| status.code));
+        *self.statuses.borrow_mut().entry(key).or_default() += 1;
     }
 
     /// Ends the watch without any error, after a crash that is reported by itself.
@@ -156,6 +225,7 @@ impl ErrorWatch {
         let record = &mut *self.record.borrow_mut();
         if !record.has_ended {
             *record = Record { has_ended: true, ..Record::default() };
+            self.ended.notify_waiters();
         }
     }
 
@@ -197,7 +267,7 @@ impl ErrorWatch {
         if !record.is_watching() {
             return;
         }
-        let operation = request["type"].as_str().unwrap_or_default().to_owned();
+        let operation = operation_of(request).to_owned();
         let sent_ms = record.ms_at(submission.at);
         let ended_ms = record.now_ms();
         if error.is_some_and(|error| error.code == code::TIMEOUT) {
@@ -211,7 +281,11 @@ impl ErrorWatch {
         record.rejections.record(&operation, status.as_ref());
 
         let kind = match &status {
-            Some(status) if status.code < 500 => return,
+            Some(_) if error.is_some_and(|error| error.code == BUG_CODE) => {
+                FailureKind::UnexpectedStatus
+            }
+            Some(status) if status.code < 500 && (status.is_mapped || error.is_none()) => return,
+            Some(status) if status.code < 500 => FailureKind::UnlistedStatus,
             Some(status) if status.is_mapped => FailureKind::ExpectedStatus,
             Some(_) => FailureKind::UnexpectedStatus,
             None if error.is_none_or(Refusal::is_definite) => return,
@@ -232,7 +306,10 @@ impl ErrorWatch {
                 sent_ms,
                 ended_ms,
             };
-            record.failures.push(failure);
+            match kind {
+                FailureKind::UnlistedStatus => record.unlisted.push(failure),
+                _ => record.failures.push(failure),
+            }
         }
     }
 
@@ -262,8 +339,14 @@ impl ErrorWatch {
             observations.marks.push((RESPONSES_BEFORE_FAULTS.to_owned(), record.responses));
         }
 
+        self.report_statuses(observations);
+
+        let has_warmed_up = plan.knobs.servers.boot.is_some();
+        let unlisted = causes::find_unlisted_statuses(&record, has_warmed_up);
+        observations.findings.extend(unlisted.map(|request| to_status_finding(request, plan)));
+
         let mut known: Vec<Finding> = Vec::new();
-        for error in causes::find_errors(&record, plan.knobs.servers.boot.is_some()) {
+        for error in causes::find_errors(&record, has_warmed_up) {
             let name = error.name();
             if let Some(first) = known.iter().find(|finding| finding.raw == name) {
                 observations.findings.push(first.clone());
@@ -278,6 +361,39 @@ impl ErrorWatch {
             }
         }
     }
+
+    /// Adds the marks that count the responses, if the client speaks HTTP.
+    fn report_statuses(&self, observations: &mut Observations) {
+        let statuses = self.statuses.borrow();
+        if statuses.keys().all(|(_, status)| status.is_none()) {
+            return;
+        }
+        for ((operation, status), count) in statuses.iter() {
+            let status = status.map_or_else(|| NO_STATUS.to_owned(), |code| code.to_string());
+            observations.marks.push((format!("{RESPONSES_PREFIX}{operation} {status}"), *count));
+        }
+    }
+}
+
+fn operation_of(request: &Value) -> &str {
+    request["type"].as_str().unwrap_or_default()
+}
+
+fn to_status_finding(request: &FailedRequest, plan: &Plan) -> Finding {
+    let code = request.status.as_ref().map_or(0, |status| status.code);
+    let operation = &request.operation;
+    let what = format!("the operation {operation} got HTTP {code}, which its mapping lacks");
+    let help = format!(
+        "add {code} = \"refused\" to the table http.{operation} if that is a regular outcome, or \
+         {code} = \"bug\" if it is not"
+    );
+    new_finding(
+        UNLISTED_STATUS,
+        plan.nodes[request.node].clone(),
+        what,
+        request.text.clone(),
+        &help,
+    )
 }
 
 fn to_finding(error: &ApplicationError<'_>, name: String, plan: &Plan) -> Finding {
@@ -316,6 +432,11 @@ fn to_finding(error: &ApplicationError<'_>, name: String, plan: &Plan) -> Findin
              the table http.{operation}",
             status.code
         ),
+        (None, None) => {
+            "look for a deadlock, such as requests that each wait for a second lock or \
+                         connection; if the operation is meant to be this slow, raise --rpc-timeout"
+                .to_owned()
+        }
         _ => format!("node-logs/{node}.log has the stack trace"),
     };
     new_finding(APPLICATION_ERROR, node.clone(), what, name, &help)

@@ -7,9 +7,9 @@ use std::time::Duration;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{is_interactive, print_stderr, print_stdout};
 use squall_terminal::stop;
+use squall_workbench::SavedRunDir;
 use squall_workbench::hunt::{Limits, fault_counts};
 use squall_workbench::server_hunt::{Executor, SearchedRun, ServerHunt, ServerRun};
-use squall_workbench::{RunVerdict, SavedRunDir};
 use squall_world::Plan;
 
 use super::progress::Progress;
@@ -135,7 +135,7 @@ pub(super) fn search(request: &HuntRequest, hunt: &ServerHunt) -> Result<HuntOut
         let has_warnings = !hunt.fails_on_errors && checked.application_errors().next().is_some();
         if outcome.tally.runs == 1 && result.run.has_no_success() && !stop::is_requested() {
             outcome.failed_trial = Some(trial::describe(&result.run, executor.keep_last().path));
-        } else if checked.verdict == RunVerdict::Unknown && !stop::is_requested() {
+        } else if checked.is_undecided() && !stop::is_requested() {
             // Such a run may hide lost data, so it is kept.
             let why = checked.explain_verdict().unwrap_or_default();
             outcome.undecided.push((executor.keep_last().path, why));

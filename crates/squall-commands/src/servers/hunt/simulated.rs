@@ -106,9 +106,7 @@ fn search_after_trial(
             if outcome.counts.add(hunt, &result.run) {
                 found.push((result.run, FindingOrigin::Run(result.summary.number)));
             }
-        } else if result.run.checked.verdict == RunVerdict::Unknown
-            && undecided.len() < UNDECIDED_MAX
-        {
+        } else if result.run.checked.is_undecided() && undecided.len() < UNDECIDED_MAX {
             undecided.push(result.run.plan);
         }
     });

@@ -14,7 +14,7 @@ const OTHERS_MAX: usize = 4;
 
 /// The advice for a cluster file whose errors are only warnings.
 pub(crate) const SETTING_ADVICE: &str =
-    "to treat such errors as violations, set fail_on_errors = true in the cluster file";
+    "to treat such errors as violations, remove fail_on_errors = false from the cluster file";
 
 /// If a run has errors, sends its requests again one at a time, and adds the result to its report.
 pub(crate) fn compare_errors(plan: &Plan, report: &mut Report) {

@@ -67,8 +67,19 @@ pub fn merge(args: &MergeArgs) -> Result<u8, Failure> {
     if args.json {
         print_stdout(&escape_for_display(&header.start))?;
     }
-    let ShardHeader { seeds, command, .. } = header;
-    SweepReport { workload, seeds, shard: None, command, hunt: None, tally, runs }.print(args.json)
+    let ShardHeader { seeds, command, requested_faults, accepted, .. } = header;
+    SweepReport {
+        workload,
+        seeds,
+        shard: None,
+        command,
+        hunt: None,
+        requested_faults,
+        accepted,
+        tally,
+        runs,
+    }
+    .print(args.json)
 }
 
 /// Collects the shard files below a directory. Symbolic links such as `latest` are not followed.

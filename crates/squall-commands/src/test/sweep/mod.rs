@@ -57,7 +57,9 @@ pub(super) fn run(request: &mut TestRequest, junit: Option<JunitReport>) -> Resu
     writer.filter(|_| !stop::is_requested()).map(|it| it.finish(&runs)).transpose()?;
     let (workload, command) = (request.settings.workload.name, CommandLine::current());
     let hunt = command.as_ref().and_then(|typed| suggestion::suggest_hunt(typed, request));
-    SweepReport { workload, seeds, shard: request.shard, command, hunt, tally, runs }
+    let (shard, requested_faults) = (request.shard, request.requested_faults());
+    let accepted = request.settings.knobs.checks.accepted.clone();
+    SweepReport { workload, seeds, shard, command, hunt, requested_faults, accepted, tally, runs }
         .print(request.is_json)
 }
 

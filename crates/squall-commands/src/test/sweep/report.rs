@@ -11,7 +11,9 @@ use squall_terminal::out::{
     COLUMNS, Painter, escape_for_display, format_thousands, print_stdout, quote_path,
 };
 use squall_terminal::stop;
-use squall_workbench::{RunVerdict, TWICE_EVERY};
+use squall_workbench::{
+    IDLE_FAULT_REMEDY, Observation, RunVerdict, TWICE_EVERY, describe_idle_faults,
+};
 
 use super::SAVED_MAX;
 use super::tally::SweepTally;
@@ -40,6 +42,9 @@ pub(super) struct SweepReport<'r> {
     pub(super) command: Option<CommandLine>,
     /// The hunt to suggest if no seed fails.
     pub(super) hunt: Option<CommandLine>,
+    /// The faults that must each take effect in some seed, and the values of `--accept`.
+    pub(super) requested_faults: Vec<String>,
+    pub(super) accepted: Vec<String>,
     pub(super) tally: SweepTally,
     /// The runs of the worst seeds, in the order of `tally.failed_seeds`.
     pub(super) runs: Vec<SavedRun>,
@@ -47,14 +52,17 @@ pub(super) struct SweepReport<'r> {
 
 impl SweepReport<'_> {
     /// Prints the report, writes the JUnit file, and returns the exit code.
-    pub(super) fn print(&self, is_json: bool) -> Result<u8, Failure> {
+    pub(super) fn print(mut self, is_json: bool) -> Result<u8, Failure> {
         let is_cut = stop::is_requested() && self.tally.summary.total() < self.seed_count();
+        let idle = self.idle_faults();
         // An interrupted sweep cannot pass, because the skipped seeds might have failed.
         let verdict = match self.tally.summary.verdict() {
             RunVerdict::Held if is_cut => RunVerdict::Unknown,
+            RunVerdict::Held if idle.is_some() => Observation::IdleFault.best_verdict(),
             verdict => verdict,
         };
-        if let Some(junit) = &self.tally.junit {
+        if let Some(junit) = &mut self.tally.junit {
+            idle.iter().for_each(|text| junit.add_idle_faults(text));
             junit.write(self.workload, verdict)?;
         }
         let exit = if stop::is_requested() { INTERRUPTED } else { verdict.exit_code() };
@@ -65,6 +73,15 @@ impl SweepReport<'_> {
             self.to_text(verdict, is_cut, &path)
         };
         print_stdout(&text).map(|()| exit)
+    }
+
+    /// Describes the requested faults that never took effect, unless that is irrelevant. Another
+    /// shard may have the seeds that this one lacks.
+    fn idle_faults(&self) -> Option<String> {
+        let summary = &self.tally.summary;
+        let is_relevant = self.shard.is_none() && summary.verdict() == RunVerdict::Held;
+        describe_idle_faults(&self.requested_faults, &summary.faults, &self.accepted)
+            .filter(|_| is_relevant && !stop::is_requested())
     }
 
     const fn seed_count(&self) -> u64 {
@@ -159,6 +176,11 @@ impl SweepReport<'_> {
             self.tally.summary.faults.iter().map(|(k, n)| format!("{k} {n}")).collect();
         let faults = if faults.is_empty() { "none".to_owned() } else { faults.join(", ") };
         text.push_str(&format!("  faults           {faults}\n"));
+        if let Some(idle) = self.idle_faults() {
+            let lines = wrap_text(&format!("{idle}; {IDLE_FAULT_REMEDY}"), COLUMNS - 19, "");
+            let lines = lines.join(&format!("\n{:19}", ""));
+            text.push_str(&format!("  {}         {lines}\n", paint.warning("untested")));
+        }
         for (name, seeds) in &self.tally.summary.goals {
             let met = match seeds {
                 0 => paint.warning("? never reached"),

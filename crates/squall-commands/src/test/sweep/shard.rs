@@ -34,6 +34,10 @@ pub(super) struct ShardHeader {
     pub(super) command: Option<CommandLine>,
     /// The first line of the whole sweep's `--json` output.
     pub(super) start: String,
+    #[serde(default)]
+    pub(super) requested_faults: Vec<String>,
+    #[serde(default)]
+    pub(super) accepted: Vec<String>,
     programs: Vec<u64>,
     probe: u64,
 }
@@ -58,6 +62,8 @@ impl ShardWriter {
             workload: plan.workload.clone(),
             command: CommandLine::current().map(CommandLine::without_local_flags),
             start: json_start_line(request, &seeds),
+            requested_faults: request.requested_faults(),
+            accepted: request.settings.knobs.checks.accepted.clone(),
             programs: program_checksums(&request.settings),
             probe: check_run(&plan, run_in_virtual_time(&plan, None)?).hash,
             seeds,

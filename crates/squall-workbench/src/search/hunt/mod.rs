@@ -69,10 +69,9 @@ pub use self::caveats::{Caveat, find_caveats};
 pub use self::plans::{Depth, fault_counts, with_usual_ending};
 pub use self::search::Limits;
 pub use self::shrink::ShrunkFinding;
-pub use self::stalls::SilentNode;
 pub use self::tiny::TinyRuns;
 pub use self::unreached::CodeBlock;
-pub use self::verdict::{DismissalReason, FunctionOutcomes};
+pub use self::verdict::{DismissalReason, FunctionOutcomes, outcomes_by_function};
 
 /// One run in this many, starting with the first, has a light load and no faults.
 const BASELINE_INTERVAL: u64 = 100;
@@ -137,8 +136,8 @@ pub struct HuntRun {
     pub events: u64,
     /// The tiny runs that preceded it. One that has a finding takes the place of the run itself.
     pub tiny_runs: TinyRuns,
-    /// A node that never responded again, although others did.
-    pub silent_node: Option<SilentNode>,
+    /// The entries of `accept` or `--accept` that matched, without duplicates.
+    pub accepted: Vec<String>,
     /// The hashes of the behaviors that it added to the corpus.
     pub new_behaviors: Vec<u64>,
     /// The number of nodes.
@@ -420,6 +419,7 @@ impl Hunt {
     /// # Errors
     /// If the nodes cannot be run.
     pub fn rerun_plan(&self, mut plan: Plan) -> Result<Option<HuntFinding>, RunError> {
+        plan.knobs.checks.accepted.clone_from(&self.settings.knobs.checks.accepted);
         let has_other_size =
             self.settings.is_fixed(Setting::Nodes) && plan.nodes != self.settings.nodes;
         if has_other_size || !fault_counts(&plan).keys().all(|name| self.allows_named_fault(name)) {

@@ -10,7 +10,6 @@ use super::scheduler::Scheduler;
 use super::scheduler::rounds::branch;
 use super::scope::RunScope;
 use super::script::Script;
-use super::stalls::Stall;
 use super::strategy::Strategy;
 use super::{
     BASELINE_INTERVAL, Decisions, DismissalReason, Hunt, HuntFinding, HuntRun, ShouldStop, plans,
@@ -97,15 +96,11 @@ impl Hunt {
         let is_reactive = decisions.is_some();
         let has_passed = !verdict::is_failure(run.verdict) && run.dismissal.is_none();
         if has_passed && self.looks_for_stall(number, strategy, &plan) {
-            match self.examine_stall(runner, &plan, &checked, should_stop)? {
-                Some(Stall::Silent(node)) => run.silent_node = Some(node),
-                Some(Stall::Violation(plan)) => {
-                    let report = self.run_plan(runner, &plan, should_stop)?;
-                    (run, checked) = self.judge(number, &plan, report)?;
-                    // The script's own plan lacks the final requests.
-                    decisions = None;
-                }
-                None => {}
+            if let Some(plan) = self.examine_stall(runner, &plan, &checked, should_stop)? {
+                let report = self.run_plan(runner, &plan, should_stop)?;
+                (run, checked) = self.judge(number, &plan, report)?;
+                // The script's own plan lacks the final requests.
+                decisions = None;
             }
             if should_stop() {
                 return Ok(None);

@@ -5,8 +5,7 @@
 
 use std::sync::Arc;
 
-use squall_history::{Kind, Operation};
-use squall_workload::CRASH;
+use squall_history::Kind;
 use squall_world::{End, Plan};
 
 use super::guide::SEED_RUNS;
@@ -20,6 +19,7 @@ use crate::run::clients::GENEROUS_RECOVERY_MS;
 use crate::run::runner::Runner;
 use crate::search::hunt::Depth;
 use crate::verdict::check::{CheckedRun, check_run_without_minimizing};
+use crate::verdict::hangs::{client_requests, find_silent_nodes};
 use crate::verdict::requests::is_unanswered;
 
 /// Short runs often end during a fault, so only one in this many is examined: among the first
@@ -29,38 +29,21 @@ const LATER_INTERVAL: u64 = 101;
 /// A run is suspect if this many of its last requests have not succeeded.
 const FAILURES_MIN: usize = 8;
 
-/// A node that responded to no final request, even after a generous recovery time.
-#[derive(Clone, Debug)]
-#[non_exhaustive]
-pub struct SilentNode {
-    /// The node's name.
-    pub node: String,
-    /// The plan in which it does not respond.
-    pub plan: Arc<Plan>,
-}
-
-/// The outcome of the final requests after a stall.
-pub(super) enum Stall {
-    Silent(SilentNode),
-    /// This plan has a violation, usually because no node serves clients.
-    Violation(Arc<Plan>),
-}
-
 impl Hunt {
-    /// Returns the lasting stall of a run that has passed, if it has one.
+    /// If a run that has passed has a lasting stall, returns a plan that fails because of it.
     pub(super) fn examine_stall(
         &self,
         runner: &Runner,
         plan: &Plan,
         checked: &CheckedRun,
         should_stop: ShouldStop<'_>,
-    ) -> Result<Option<Stall>, RunError> {
+    ) -> Result<Option<Arc<Plan>>, RunError> {
         let usual_ms = self.settings.recovery_ms;
         let longest_ms =
             if self.settings.is_fixed(Setting::Recovery) { usual_ms } else { GENEROUS_RECOVERY_MS };
         let mut plan = plan.clone();
         let recoveries_ms = if has_final_phase(&plan) {
-            if find_silent_node(&plan, checked).is_none() {
+            if !has_silent_node(&plan, checked) {
                 return Ok(None);
             }
             vec![longest_ms]
@@ -71,17 +54,17 @@ impl Hunt {
             return Ok(None);
         };
 
+        plan.knobs.checks.requires_responses = true;
         let mut stall = None;
         for recovery_ms in recoveries_ms {
             plan.phases.recovery_ms = recovery_ms;
             let plan = Arc::new(plan.clone());
             let report = self.run_plan(runner, &plan, should_stop)?;
             let checked = check_run_without_minimizing(&plan, report);
-            stall = Some(match find_silent_node(&plan, &checked) {
-                _ if is_failure(checked.verdict) => Stall::Violation(plan),
-                Some(node) => Stall::Silent(SilentNode { node, plan }),
-                None => return Ok(None),
-            });
+            if !is_failure(checked.verdict) && checked.accepted.is_empty() {
+                return Ok(None);
+            }
+            stall = Some(plan);
         }
         Ok(stall)
     }
@@ -99,15 +82,9 @@ impl Hunt {
     }
 }
 
-fn client_requests(checked: &CheckedRun) -> Vec<Operation<'_>> {
-    let mut requests = checked.history.operations().list;
-    requests.retain(|it| it.invocation.process.is_client() && it.f() != CRASH);
-    requests
-}
-
 /// Returns whether the last requests have failed, or the last one to some node has no response.
 fn ends_unserved(plan: &Plan, checked: &CheckedRun) -> bool {
-    let requests = client_requests(checked);
+    let requests = client_requests(&checked.history);
     let is_waiting = |node: &String| {
         let last = requests.iter().rfind(|it| it.invocation.node.as_deref() == Some(node));
         last.is_some_and(|it| it.completion.is_none() || is_unanswered(it))
@@ -116,17 +93,6 @@ fn ends_unserved(plan: &Plan, checked: &CheckedRun) -> bool {
     plan.nodes.iter().any(is_waiting) || failures.count() >= FAILURES_MIN
 }
 
-/// Returns a node that received final requests, and responded to none.
-fn find_silent_node(plan: &Plan, checked: &CheckedRun) -> Option<String> {
-    if checked.end != End::Done {
-        return None;
-    }
-
-    let requests = client_requests(checked);
-    let is_silent = |node: &&String| {
-        let own = requests.iter().filter(|it| it.invocation.node.as_deref() == Some(*node));
-        let mut last = own.filter(|it| it.is_final()).peekable();
-        last.peek().is_some() && last.all(is_unanswered)
-    };
-    plan.nodes.iter().find(is_silent).cloned()
+fn has_silent_node(plan: &Plan, checked: &CheckedRun) -> bool {
+    checked.end == End::Done && !find_silent_nodes(plan, &checked.history).is_empty()
 }

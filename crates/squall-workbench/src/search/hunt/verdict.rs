@@ -5,9 +5,11 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use squall_check::Verdict;
+use squall_collections::SortedSet;
 use squall_history::{Kind, Value};
 use squall_workload::CRASH;
 use squall_workloads::profiles::find_profile;
+use squall_world::real::RESPONSES_PREFIX;
 use squall_world::{Bounds, End, Plan, World};
 
 use super::strategy::Strategy;
@@ -16,6 +18,7 @@ use crate::plan::RunError;
 use crate::plan::settings::Setting;
 use crate::plan::workloads::{self, has_final_phase};
 use crate::run::clients::GENEROUS_RECOVERY_MS;
+use crate::run::errors::NET_TIMEOUT;
 use crate::run::runner::Runner;
 use crate::search::sweep::distinct_exceptions;
 use crate::verdict::check::{CheckedRun, check_run_without_minimizing};
@@ -49,6 +52,9 @@ pub struct FunctionOutcomes {
     pub failed: u64,
     /// The error of the first one that failed.
     pub error: Option<String>,
+    /// The number of responses with each HTTP status, or else with each result, such as `ok`.
+    #[serde(default)]
+    pub responses: BTreeMap<String, u64>,
 }
 
 impl FunctionOutcomes {
@@ -64,10 +70,18 @@ impl FunctionOutcomes {
         self.served += later.served;
         self.failed += later.failed;
         self.error = self.error.take().or(later.error);
+        for (response, count) in later.responses {
+            *self.responses.entry(response).or_default() += count;
+        }
     }
 }
 
-fn outcomes_by_function(plan: &Plan, checked: &CheckedRun) -> BTreeMap<String, FunctionOutcomes> {
+/// Returns how the operations of a run have ended, by function.
+#[must_use]
+pub fn outcomes_by_function(
+    plan: &Plan,
+    checked: &CheckedRun,
+) -> BTreeMap<String, FunctionOutcomes> {
     let machine = workloads::find(&plan.workload).map(|workload| (workload.machine)(plan));
     let mut all: BTreeMap<String, FunctionOutcomes> = BTreeMap::new();
     let events = checked.history.events.iter();
@@ -82,11 +96,33 @@ fn outcomes_by_function(plan: &Plan, checked: &CheckedRun) -> BTreeMap<String, F
             .zip(parts.first())
             .is_some_and(|(it, error)| is_regular_result(plan, &**it, (&event.f, error)));
         let outcomes = all.entry(event.f.to_string()).or_default();
+        let result = match (event.kind, parts.first().copied()) {
+            (Kind::Ok, _) => "ok",
+            (_, Some(NET_TIMEOUT)) => "timeout",
+            (_, Some(error)) => error,
+            (Kind::Fail, None) => "failed",
+            (_, None) => "unknown",
+        };
+        match outcomes.responses.get_mut(result) {
+            Some(count) => *count += 1,
+            None => drop(outcomes.responses.insert(result.to_owned(), 1)),
+        }
         if event.kind == Kind::Ok || is_result {
             outcomes.served += 1;
         } else {
             outcomes.failed += 1;
             outcomes.error.get_or_insert_with(|| parts.join(": "));
+        }
+    }
+
+    for (f, outcomes) in &mut all {
+        let prefix = format!("{RESPONSES_PREFIX}{f} ");
+        let statuses = checked.goals.iter();
+        let statuses =
+            statuses.filter_map(|(name, count)| Some((name.strip_prefix(&prefix)?.into(), *count)));
+        let statuses = BTreeMap::from_iter(statuses);
+        if !statuses.is_empty() {
+            outcomes.responses = statuses;
         }
     }
     all
@@ -130,6 +166,7 @@ impl HuntRun {
             *faults.entry(kind.to_owned()).or_default() += 1;
         }
         let has_read_data = has_read_data(plan, checked);
+        let accepted = SortedSet::from_iter(checked.accepted.iter().map(|it| it.entry.clone()));
         let findings = checked.findings.iter().map(|(finding, _)| finding);
         let warnings = findings.filter(|_| !plan.knobs.checks.fail_on_errors);
         Self {
@@ -148,7 +185,7 @@ impl HuntRun {
             strategy: Strategy::Scheduled.name(),
             events: 0,
             tiny_runs: TinyRuns::default(),
-            silent_node: None,
+            accepted: accepted.into_iter().collect(),
             new_behaviors: Vec::new(),
             nodes: plan.nodes.len(),
             operations: operations.count() as u64,

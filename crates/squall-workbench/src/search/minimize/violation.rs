@@ -4,7 +4,8 @@ use squall_check::{Anomaly, Outcome, Verdict};
 use squall_world::monitor::BROKEN_RULE;
 use squall_world::{Expectation, Plan};
 
-use crate::verdict::check::{CheckedRun, NODE_ERRORS};
+use crate::verdict::check::CheckedRun;
+use crate::verdict::observations::is_node_error;
 use crate::verdict::recovery::NOT_CONVERGED;
 use crate::verdict::results::RunVerdict;
 
@@ -59,7 +60,7 @@ impl ViolationKind {
     /// Like [`ViolationKind::from_run`], but also returns node errors.
     pub(crate) fn from_failed_run(plan: &Plan, checked: &CheckedRun) -> Option<Self> {
         let mut codes = checked.findings.iter().map(|(finding, _)| finding.code);
-        let error = Self::NodeError(codes.find(|code| NODE_ERRORS.contains(code)));
+        let error = Self::NodeError(codes.find(|code| is_node_error(code)));
         Self::from_run(plan, checked)
             .or((checked.verdict == RunVerdict::NodeError).then_some(error))
     }

@@ -22,7 +22,6 @@ use crate::plan::server_faults::{LEADER_SUFFIX, POWER, REDEPLOY, TORN_WRITE, fam
 use crate::search::hunt::{DismissalReason, Limits};
 use crate::search::minimize::shrink_on_servers;
 use crate::verdict::fault_spans::fault_name;
-use crate::verdict::results::RunVerdict;
 
 /// The recovery time of a first attempt. A run that does not pass is repeated with the full time.
 const SHORT_RECOVERY_MS: u64 = 1_000;
@@ -60,7 +59,7 @@ impl ServerHunt {
     ) -> Result<SearchedRun, Failure> {
         let Candidate { plan, branch_times_us, .. } = candidate;
         let is_observed = candidate.survey.is_some();
-        let is_judged = self.has_check || self.fails_on_errors;
+        let is_judged = self.has_check || self.fails_on_errors && self.has_operations;
         if let Some(shorter) = without_final_restart(plan).filter(|_| is_judged) {
             let times_us = [&branch_times_us[..], &[shorter.phases.main_ms * MS]].concat();
             let result = self.judge_plan(executor, number, &shorter, &times_us, false)?;
@@ -118,7 +117,7 @@ impl ServerHunt {
             return Ok(SearchedRun::new(number, compare_without_faults(executor, run)?));
         }
 
-        let is_doubtful = run.has_failed() || run.checked.verdict == RunVerdict::Unknown;
+        let is_doubtful = run.has_failed() || run.checked.is_undecided();
         // No amount of time excuses a crash or a failed assertion.
         let is_definite = !run.checked.exits.is_empty()
             || run.checked.findings.iter().any(|(it, _)| it.is_assertion());
@@ -143,7 +142,9 @@ impl ServerHunt {
         run: &ServerRun,
     ) -> Result<Option<ServerRun>, Failure> {
         let may_be_early = run.has_finding(CHECK_FAILED) || run.has_finding(CHECK_CRASHED);
-        if self.has_fixed_recovery || !executor.is_repeatable() || !may_be_early {
+        // Without a fault, no work is redelivered, so only the file can allow a delay.
+        let has_excuse = !run.plan.events.is_empty() || self.is_brief;
+        if self.has_fixed_recovery || !executor.is_repeatable() || !may_be_early || !has_excuse {
             return Ok(None);
         }
         let mut plan = Plan::clone(&run.plan);
@@ -259,6 +260,8 @@ impl ServerHunt {
     /// variations of this hunt.
     pub fn recheck(&self, executor: &dyn Executor, mut plan: Plan) -> Option<ServerRun> {
         self.exemptions.apply(&mut plan);
+        plan.knobs.checks.accepted.clone_from(&self.accepted);
+        plan.knobs.checks.fail_on_errors = self.fails_on_errors;
         let plain = |name: &str| name.trim_end_matches(LEADER_SUFFIX).to_owned();
         let is_hunted = |event| {
             let name = plain(&fault_name(&plan, event));

@@ -18,7 +18,6 @@ use super::shapes::restarts;
 use super::strategy::{BLOCK_RUNS, Choice, Strategy};
 use super::{Executor, ServerHunt, ServerRun};
 use crate::plan::server_faults::{KILL_BETWEEN_WRITES, POWER, STALL};
-use crate::verdict::results::RunVerdict;
 
 const DOMAIN: u64 = 0x6578_706c_6f72_6501;
 /// The servers boot with another seed after this many runs.
@@ -34,8 +33,8 @@ const EPISODES_MAX: usize = 4;
 const OUTAGE_ALLOWANCE: u64 = 30_000;
 const BRIEF_OUTAGE_ALLOWANCE: u64 = 6_000;
 const OUTAGE_ONE_IN: u64 = 5;
-/// With `fail_on_errors`, one in this many runs is a burst, or one in the second number if a check
-/// or a driver needs the runs with faults.
+/// On an application, one in this many runs is a burst, or one in the second number if a check or a
+/// driver needs the runs with faults.
 const BURST_ONE_IN: u64 = 3;
 const CHECKED_BURST_ONE_IN: u64 = 5;
 /// The limits on distinct signals, and on the log lines among them. Further ones are ignored.
@@ -179,7 +178,10 @@ impl<'h> Explorer<'h> {
         let hunt = self.hunt;
         let one_in =
             if hunt.has_check || hunt.has_drivers { CHECKED_BURST_ONE_IN } else { BURST_ONE_IN };
-        hunt.fails_on_errors && !hunt.has_fixed_length && (number + 1).is_multiple_of(one_in)
+        hunt.fails_on_errors
+            && hunt.has_operations
+            && !hunt.has_fixed_length
+            && (number + 1).is_multiple_of(one_in)
     }
 
     fn burst_candidate(&mut self, number: u64, ordinary_number: u64) -> Candidate {
@@ -342,7 +344,7 @@ impl<'h> Explorer<'h> {
         self.runs += 1;
         self.total_cost += run.cost;
         let plan = Arc::new(candidate.plan.clone());
-        let is_sound = matches!(run.checked.verdict, RunVerdict::Held | RunVerdict::NotExercised);
+        let is_sound = !run.has_failed() && !run.checked.is_undecided();
         let is_outage = candidate.strategy == Strategy::Outage;
         let is_extensible = |at_us| is_sound && !is_outage && can_extend(&plan, at_us);
         self.parents.extend(is_extensible(plan.phases.main_ms * MS).then(|| Arc::clone(&plan)));

@@ -6,7 +6,7 @@ use squall_world::Plan;
 use squall_world::real::{CHECK_FAILED, DRIVER_FAILED};
 
 use super::{Executor, ServerHunt, ServerRun};
-use crate::verdict::check::NODE_ERRORS;
+use crate::verdict::observations::is_node_error;
 use crate::verdict::results::RunVerdict;
 
 /// One violation in a run.
@@ -30,7 +30,7 @@ impl ServerRun {
                 // Each of the tests that it lists is a violation.
                 finding.what.split(", ").for_each(|test| add(test, ""));
             } else if finding.is_assertion()
-                || NODE_ERRORS.contains(&finding.code)
+                || is_node_error(finding.code)
                 || finding.code == DRIVER_FAILED
             {
                 add(&finding.what, find_cause(&finding.raw));

@@ -28,7 +28,7 @@ pub enum Strategy {
     Survey,
     /// Calls are held after a read or between two writes, while other requests or faults intervene.
     Conflict,
-    /// Many concurrent requests without a fault, in a later run. It needs `fail_on_errors`.
+    /// Many concurrent requests without a fault, in a later run.
     Burst,
 }
 

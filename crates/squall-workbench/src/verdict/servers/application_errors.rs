@@ -21,7 +21,7 @@ const OPERATION_CHARS_MAX: usize = 120;
 pub(crate) static SERVER_ERROR: Class = Class::new(
     "server-error",
     5,
-    "A request or a background task failed, although no fault had been injected.",
+    "A request or a background task failed or hung, although no fault had been injected.",
     "",
 );
 

@@ -53,7 +53,7 @@ pub(super) fn guarantee(
         let text = "the file has no check, and no always assertion was reported".to_owned();
         let how = match run.goals.contains_key(RESPONSES_BEFORE_FAULTS) {
             true => "let some requests precede the first fault, or add check = \"COMMAND\"",
-            false => "add check = \"COMMAND\", or fail_on_errors = true",
+            false => "add check = \"COMMAND\", or remove fail_on_errors = false",
         };
         let reason = (verdict == Verdict::NotExercised).then_some((text, how));
         return Some((ASSERTIONS_HOLD, Outcome { verdict, ..outcome_from_reason(reason) }));
