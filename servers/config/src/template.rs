@@ -33,6 +33,28 @@ pub fn fill(text: &str, value: &mut dyn FnMut(&str) -> Option<String>) -> Result
     Ok(filled + rest)
 }
 
+/// Returns a template without placeholders, for which [`fill`] returns `text`.
+#[must_use]
+pub fn escape(text: &str) -> String {
+    let mut escaped = String::new();
+    let mut rest = text;
+    while let Some(open) = rest.find('{') {
+        escaped.push_str(&rest[..open]);
+        rest = &rest[open..];
+
+        // The braces around a name are doubled even if the text has already doubled them.
+        let used = if let Some(name) = leading_placeholder(rest) {
+            escaped.push_str(&format!("{{{{{name}}}}}"));
+            name.len() + 2
+        } else {
+            escaped.push('{');
+            1
+        };
+        rest = &rest[used..];
+    }
+    escaped + rest
+}
+
 /// Returns the name of the placeholder that is all of `text`, if it is one.
 #[must_use]
 pub fn sole_placeholder(text: &str) -> Option<&str> {
