@@ -4,6 +4,8 @@ use serde_json::Value;
 use squall_clients::to_plain_text;
 use squall_terminal::secrets::split_name;
 
+use super::graphql::Document;
+use super::headers::is_from_browser;
 use super::recording::{Body, Exchange};
 
 /// The words, and pairs of words, in the names of such fields and of the objects that hold them.
@@ -29,7 +31,7 @@ const CARD_WORDS: &[&str] =
 /// In a request whose path has one of these words, any short number is a code.
 #[rustfmt::skip]
 const LOGIN_WORDS: &[&str] = &[
-    "activate", "auth", "challenge", "factor", "login", "magic", "mfa", "otp", "recover",
+    "activate", "auth", "challenge", "factor", "login", "magic", "mfa", "oauth", "otp", "recover",
     "recovery", "reset", "session", "sessions", "signin", "totp", "verification", "verify",
 ];
 /// A shorter value may be equal to an unrelated one by chance, so only its own field is replaced.
@@ -53,7 +55,7 @@ impl PersonalValues {
         for exchange in exchanges {
             let fields = fields_of(exchange);
             let has_card = fields.iter().any(|field| has_card_number(&field.value));
-            let is_login = exchange.path.contains("2fa") || has_word(&exchange.path, LOGIN_WORDS);
+            let is_login = is_login_path(&exchange.path);
 
             for field in fields.into_iter().filter(|field| !field.value.is_empty()) {
                 let is_of_card = has_card
@@ -76,18 +78,30 @@ impl PersonalValues {
     }
 }
 
+/// Returns whether a path may belong to a step of a login.
+pub(super) fn is_login_path(path: &str) -> bool {
+    path.contains("2fa") || has_word(path, LOGIN_WORDS)
+}
+
 fn fields_of(exchange: &Exchange) -> Vec<Field> {
     let mut fields = Vec::new();
     let form = match &exchange.body {
         Body::Form(form) => form.as_slice(),
-        Body::Json(json) => {
-            add_json("", "", json, &mut fields);
+        Body::Json { value, .. } => {
+            add_json("", "", value, &mut fields);
             &[]
         }
         Body::Empty | Body::Other => &[],
     };
-    for (name, value) in exchange.query.iter().chain(form) {
+    let headers = exchange.headers.iter().filter(|(name, _)| !is_from_browser(name));
+    for (name, value) in exchange.query.iter().chain(form).chain(headers) {
         fields.push(Field { path: name.clone(), name: name.clone(), value: value.clone() });
+    }
+
+    let documents = fields.iter().filter_map(|field| Document::parse(&field.name, &field.value));
+    let literals = Vec::from_iter(documents.flat_map(|document| document.literals));
+    for (name, value) in literals {
+        fields.push(Field { path: name.clone(), name, value });
     }
 
     // A word in a path is a part of the route.

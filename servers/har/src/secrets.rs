@@ -5,8 +5,6 @@ use squall_terminal::secrets::{Masker, find_secret_name};
 
 use super::recording::{Exchange, leaves};
 
-pub(super) const USER_VARIABLE: &str = "LOGIN_USER";
-pub(super) const PASSWORD_VARIABLE: &str = "LOGIN_PASSWORD";
 /// A word of this length with letters and digits is taken for a token, whatever its name.
 const TOKEN_BYTES_MIN: usize = 20;
 /// A shorter value may be equal to a cookie by chance.

@@ -20,12 +20,11 @@ pub(super) fn format_table(header: &str, table: &Table) -> String {
     text
 }
 
-/// TOML has no null, so such a value is left out.
 fn format_value(value: &Value) -> String {
     match value {
         Value::Object(fields) => {
-            let present = fields.iter().filter(|(_, value)| !value.is_null());
-            let pairs = present
+            let pairs = fields
+                .iter()
                 .map(|(key, value)| format!("{} = {}", format_key(key), format_value(value)));
             match Vec::from_iter(pairs).join(", ") {
                 pairs if pairs.is_empty() => "{}".to_owned(),
@@ -33,9 +32,9 @@ fn format_value(value: &Value) -> String {
             }
         }
         Value::Array(items) => {
-            let present = items.iter().filter(|item| !item.is_null());
-            format!("[{}]", Vec::from_iter(present.map(format_value)).join(", "))
+            format!("[{}]", Vec::from_iter(items.iter().map(format_value)).join(", "))
         }
+        Value::Null => unreachable!("TOML has no null, so a body with one is drafted as text"),
         // JSON's escapes are valid in TOML, which also requires one for DEL.
         scalar => scalar.to_string().replace('\u{7f}', r"\u007f"),
     }

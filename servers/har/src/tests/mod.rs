@@ -1,3 +1,9 @@
+//! Drafts small recordings. This file has their builders, and the tests of logins and secrets.
+
+mod actions;
+mod browsers;
+mod fidelity;
+
 use serde_json::{Value, json};
 use squall_config::Entry;
 
@@ -33,14 +39,41 @@ fn json_post(path: &str, body: &Value, header: (&str, &str), response: &Value) -
     post
 }
 
-/// Returns the drafted tables, after checking that they have no secret.
-fn draft(entries: &[Value]) -> Value {
+/// Returns an entry for a successful `POST` with a body of this type.
+fn text_post(path: &str, content_type: &str, text: &str) -> Value {
+    let mut post = entry(&format!("POST {path}"), 200, "application/json", "{}");
+    post["request"]["postData"] = json!({ "mimeType": content_type, "text": text });
+    post
+}
+
+fn post(path: &str, body: &Value) -> Value {
+    text_post(path, "application/json", &body.to_string())
+}
+
+fn with_headers(mut entry: Value, headers: &[(&str, &str)]) -> Value {
+    let headers = headers.iter().map(|(name, value)| json!({ "name": name, "value": value }));
+    entry["request"]["headers"] = headers.collect();
+    entry
+}
+
+/// Returns the drafted tables and the notes, after checking that they have no secret.
+fn draft_with_notes(entries: &[Value]) -> (Value, String) {
     let text = json!({ "log": { "entries": entries } }).to_string();
     let draft = draft_from_har(&text).unwrap();
     for secret in ["horse", "alice", TOKEN, OTHER_TOKEN] {
-        assert!(!format!("{draft:?}").contains(secret), "{}", draft.tables);
+        assert!(!format!("{draft:?}").contains(secret), "{draft:?}");
     }
-    Entry::from_toml(&draft.tables).unwrap().json()
+    (Entry::from_toml(&draft.tables).unwrap().json(), draft.notes.join("\n"))
+}
+
+fn draft(entries: &[Value]) -> Value {
+    draft_with_notes(entries).0
+}
+
+fn operation_names(tables: &Value) -> Vec<&str> {
+    let mut names = Vec::from_iter(tables["http"].as_object().unwrap().keys().map(String::as_str));
+    names.sort_unstable();
+    names
 }
 
 #[test]
@@ -84,7 +117,7 @@ fn forms_get_their_pages_and_ids_come_from_redirects() {
 fn tokens_in_headers_refer_to_the_responses_that_had_them() {
     let credentials = json!({ "email": "alice@shop.test", "password": PASSWORD });
     let session = json!({ "data": { "token": OTHER_TOKEN } });
-    let order = json!({ "item": 2, "note": null, "api_key": "short" });
+    let order = json!({ "item": 2, "api_key": "short" });
     let tables = draft(&[
         entry("GET /api/csrf", 200, "application/json", &json!({ "value": TOKEN }).to_string()),
         json_post("/api/session", &credentials, ("X-CSRF-Token", TOKEN), &session),
@@ -125,8 +158,11 @@ fn login_codes_and_payment_details_are_not_copied() {
     }
     let form = json!({ "code": "{env.APP_CODE}", "trust": "on" });
     assert_eq!(tables["http"]["post_two_step"]["form"], form);
-    let body = &tables["http"]["post_pay"]["body"];
-    assert_eq!(body["method"]["exp_month"], "{env.APP_EXP_MONTH}");
+
+    // A secret number stays a number, so its placeholder has no quotes.
+    let text = tables["http"]["post_pay"]["text"].as_str().unwrap();
+    let body: Value = serde_json::from_str(&text.replace("{env.APP_EXP_MONTH}", "1")).unwrap();
+    assert_eq!(body["method"]["exp_month"], 1);
     for public in ["quantity", "country_code", "zipCode", "at"] {
         assert_eq!(body[public], payment[public]);
     }
