@@ -42,6 +42,12 @@ impl Obstacle {
         !matches!(self, Self::OverLimit(_) | Self::Rejection(_))
     }
 
+    /// Returns whether the servers have failed, which they may well do in real time too.
+    #[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a browser runs no servers"))]
+    pub(crate) const fn is_server_failure(&self) -> bool {
+        matches!(self, Self::ServerFailure(_) | Self::Rejection(_))
+    }
+
     /// Saves a run of `plan`, if the obstacle is that its servers never become ready.
     pub(crate) fn save_if_not_ready(self, plan: Plan, store: &Path) -> Self {
         match self {

@@ -72,6 +72,10 @@ impl RuntimeConfig {
         self.logs.join(format!("{node}-adapter.log"))
     }
 
+    pub(crate) fn health_log(&self, node: &str) -> PathBuf {
+        self.logs.join(format!("{node}-health.log"))
+    }
+
     /// Returns the `PATH` of commands, with which they can run `squall` even if it is not
     /// installed.
     pub(crate) fn search_path(&self) -> String {

@@ -80,7 +80,7 @@ impl Connector {
 
             if let Some(check) = file.nodes[index].lifecycle.health_command() {
                 let _wait = Wait::begin(format!("{name} to pass its health check"));
-                let log = self.config.logs.join(format!("{name}-health.log"));
+                let log = self.config.health_log(name);
                 let launch = self.literal_launch(check.text.clone(), index, &log);
                 while self.machines.run(index, launch.clone()).await.is_err() {
                     sleep(2 * POLL_INTERVAL).await;

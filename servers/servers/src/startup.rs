@@ -36,7 +36,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::antithesis::Sdk;
 use crate::assertions::Assertions;
 use crate::drivers::Drivers;
-use crate::errors::{ErrorWatch, LogExcerpt, add_server_logs};
+use crate::errors::{ErrorWatch, LogExcerpt, quote_server_logs};
 use crate::expect::EXPECT;
 use crate::faults::{Clocks, LostResponses, Nemesis};
 use crate::file::{BROWSER, ClientChoice, Node, Script};
@@ -75,8 +75,8 @@ enum ErrorKind {
     Storm(Box<Finding>),
     /// An application has refused a login, or its first request until the step timed out.
     Refused { has_http_status: bool, may_need_browser: bool },
-    /// The check has failed before any load.
-    Check,
+    /// `setup` or the check has failed, which the application's responses may have caused.
+    Client,
 }
 
 pub(crate) enum StartupOutcome {
@@ -194,12 +194,9 @@ pub(crate) async fn start(
                 ErrorKind::Refused { .. } => Cause::Rejected,
                 _ => Cause::NotReady,
             };
-            Err(explain_failure(problem, setting, &machines).with_cause(cause))
+            Err(explain_failure(problem, &connector).with_cause(cause))
         }
-        None if matches!(problem.kind, ErrorKind::Check) => {
-            Err(add_server_logs(explain_failure(problem, setting, &machines), &connector))
-        }
-        None => Err(explain_failure(problem, setting, &machines)),
+        None => Err(explain_failure(problem, &connector)),
     }
 }
 
@@ -213,7 +210,7 @@ fn describe_livelock(problem: &StartupError, connector: &Connector) -> Option<Fi
     }
 
     match &problem.kind {
-        ErrorKind::Failed | ErrorKind::Check => None,
+        ErrorKind::Failed | ErrorKind::Client => None,
         ErrorKind::Storm(finding) => Some(Finding::clone(finding)),
         ErrorKind::Late | ErrorKind::Refused { .. } => {
             let mut logs = connector.machines.nodes().iter().map(|node| &node.log);
@@ -223,19 +220,20 @@ fn describe_livelock(problem: &StartupError, connector: &Connector) -> Option<Fi
     }
 }
 
-fn explain_failure(problem: StartupError, setting: &RuntimeConfig, machines: &Machines) -> Failure {
+fn explain_failure(problem: StartupError, connector: &Connector) -> Failure {
+    let Connector { config: setting, machines, .. } = connector;
     let simulation = machines.simulation();
     if let Some(failure) = simulation.and_then(|it| simulation_failure(it)) {
         return failure;
     }
     let mut text = setting.file.format_error(&problem.error);
     let mut summary = text.lines().next().unwrap_or_default().to_owned();
+    let mut cause = Cause::Other;
     if let Some(log) = problem.log {
-        machines
-            .nodes()
-            .iter()
-            .position(|node| node.log == log)
-            .inspect(|it| machines.save_log(*it));
+        let owner = machines.nodes().iter().position(|node| node.log == log);
+        if let Some(node) = owner {
+            machines.save_log(node);
+        }
         let tail = tail(&log);
         text.push_str(if tail.is_empty() { "; its log is empty" } else { "; its log ends with:" });
         for line in tail.lines() {
@@ -250,6 +248,17 @@ fn explain_failure(problem: StartupError, setting: &RuntimeConfig, machines: &Ma
         let is_refused = matches!(problem.kind, ErrorKind::Refused { .. });
         if let Some(exception) = exception.filter(|_| is_refused) {
             text.push_str(&format!("\nits last exception is {}", escape_for_display(&exception)));
+        }
+
+        // A command that talks to a server sees only the symptom.
+        if owner.is_none() {
+            let has_exception = quote_server_logs(connector, &log, &mut text);
+
+            // The application has run far enough to fail by itself, unless it lacked a service.
+            let lacks_service = simulation.is_some_and(|it| !it.missing_services().is_empty());
+            if matches!(problem.kind, ErrorKind::Client) && has_exception && !lacks_service {
+                cause = Cause::Rejected;
+            }
         }
     }
     if matches!(problem.kind, ErrorKind::Refused { may_need_browser: true, .. }) {
@@ -266,7 +275,7 @@ fn explain_failure(problem: StartupError, setting: &RuntimeConfig, machines: &Ma
             "\nclock-skew loads libfaketime into the servers, which hangs some, such as Redis",
         );
     }
-    Failure::environment(text).with_summary(summary)
+    Failure::environment(text).with_summary(summary).with_cause(cause)
 }
 
 impl Startup<'_> {
@@ -339,7 +348,7 @@ impl Startup<'_> {
         let log = connector.setup_log();
         let late = || unreachable!("the steps have limits");
         let result = self.wait_with_timeout(u64::MAX, connector.run_setup(), late).await?;
-        result.map_err(|error| StartupError { log: Some(log), ..error.into() })
+        result.map_err(|error| StartupError { error, log: Some(log), kind: ErrorKind::Client })
     }
 
     async fn log_in(&mut self) -> Result<(), StartupError> {
@@ -382,7 +391,7 @@ impl Startup<'_> {
         let entry = file.settings.get("check").or(file.settings.get(EXPECT));
         let line = entry.map_or(0, |entry| entry.line);
         let failed = |text: String| StartupError {
-            kind: ErrorKind::Check,
+            kind: ErrorKind::Client,
             ..startup_error(line, text, &connector.check_log())
         };
         // The check has its own time limits.

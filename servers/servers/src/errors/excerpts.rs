@@ -2,7 +2,6 @@
 
 use std::path::Path;
 
-use squall_terminal::exit::{Cause, Failure};
 use squall_terminal::out::escape_for_display;
 use squall_world::exception::stack_traces::{StackTrace, StackTraceScanner, is_heading};
 
@@ -54,14 +53,14 @@ impl LogExcerpt {
     }
 }
 
-/// Adds the application's logs to the error about a check that has failed before any load.
-pub(crate) fn add_server_logs(failure: Failure, connector: &Connector) -> Failure {
-    if failure.cause() != Cause::Other {
-        return failure;
-    }
-
+/// Appends the servers' logs to the error about a command that has failed before any load, and
+/// whose own log is `command_log`. Returns whether a server has logged an exception.
+pub(crate) fn quote_server_logs(
+    connector: &Connector,
+    command_log: &Path,
+    text: &mut String,
+) -> bool {
     let project = connector.config.file.project_dir();
-    let mut text = failure.text().to_owned();
     let mut has_exception = false;
     for (index, node) in connector.machines.nodes()[..connector.mailboxes.len()].iter().enumerate()
     {
@@ -72,16 +71,13 @@ pub(crate) fn add_server_logs(failure: Failure, connector: &Connector) -> Failur
             text.push_str(&format!("\n{name} logged {}", escape_for_display(&exception)));
             has_exception = true;
         }
-        if node.machine.port.is_some() && !lines.is_empty() {
+
+        // A database logs mostly routine, so it is quoted only if its own health check has failed.
+        let is_unhealthy = connector.config.health_log(name) == command_log;
+        if (node.machine.port.is_some() || is_unhealthy) && !lines.is_empty() {
             text.push_str(&format!("\nthe log of {name} ends with:"));
             text.extend(lines.iter().map(|line| format!("\n  {}", escape_for_display(line))));
         }
     }
-
-    // The application has run far enough to fail by itself, unless it was refused a feature.
-    let simulation = connector.machines.simulation();
-    let lacks_feature =
-        simulation.is_some_and(|simulation| !simulation.missing_services().is_empty());
-    let cause = if has_exception && !lacks_feature { Cause::Rejected } else { Cause::Other };
-    Failure::environment(text).with_summary(failure.summary().to_owned()).with_cause(cause)
+    has_exception
 }

@@ -28,7 +28,7 @@ use tokio::time::Instant;
 
 use self::causes::{ApplicationError, exception_name};
 pub use self::excerpts::LogExcerpt;
-pub(crate) use self::excerpts::add_server_logs;
+pub(crate) use self::excerpts::quote_server_logs;
 use self::hangs::OverdueRequests;
 use self::rejections::Rejections;
 use crate::new_finding;

@@ -163,6 +163,6 @@ impl StartOrder {
 
     fn health_log(&self, node: usize) -> PathBuf {
         let config = &self.connector.config;
-        config.logs.join(format!("{}-health.log", config.file.nodes[node].machine.name))
+        config.health_log(&config.file.nodes[node].machine.name)
     }
 }

@@ -52,6 +52,8 @@ mod shims;
 mod simulation;
 #[cfg(all(target_os = "linux", target_arch = "x86_64"))]
 mod sqlite;
+#[cfg(target_os = "linux")]
+mod startup_errors;
 
 use std::fs;
 

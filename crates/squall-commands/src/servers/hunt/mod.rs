@@ -42,6 +42,10 @@ pub(crate) fn hunt_servers(
         if args.test.clock == "virtual" || names_engine || !obstacle.allows_real_time() {
             return Err(obstacle.into_failure());
         }
+        // Real time needs a budget, but a server that fails is the more urgent problem.
+        if request.budget.is_none() && obstacle.is_server_failure() {
+            return Err(obstacle.into_failure());
+        }
         reason = Some(obstacle.summary().to_owned());
         let why = obstacle.into_text();
 
