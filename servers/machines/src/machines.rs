@@ -340,6 +340,12 @@ impl Machines {
         self.driver.find_bypass().await
     }
 
+    /// Keeps the connections to a node that have already been closed from counting as bypasses.
+    /// Call it only before the first fault, which could not have affected them anyway.
+    pub async fn excuse_closed_connections(&self, node: usize) {
+        self.driver.excuse_closed_connections(node).await;
+    }
+
     /// Brings a node's log file up to date.
     pub fn save_log(&self, node: usize) {
         self.driver.save_log(node);

@@ -20,6 +20,7 @@ use tokio::task::spawn_local;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::protocol::{CHUNK_BYTES, Port};
+use crate::sockets::Connection;
 use crate::{Links, sockets};
 
 /// The ports for servers. They lie below the range that the system assigns, so that a port stays
@@ -143,6 +144,28 @@ impl Proxies {
         let found = foreign.chain(udp).find_map(|port| Some((*listeners.get(&port)?, port)));
         let mut bypass = self.bypass.borrow_mut();
         *bypass = bypass.or(found);
+    }
+
+    /// Records that the closed connections to a node are not bypasses. `ports` lists the ports on
+    /// which it listens.
+    pub(crate) fn excuse_closed_connections(
+        &self,
+        node: usize,
+        ports: &[Port],
+        connections: &[Connection],
+    ) {
+        let listeners = self.listeners.borrow();
+        let is_own = |port: u16| {
+            ports.contains(&Port::Tcp(port)) || listeners.get(&Port::Tcp(port)) == Some(&node)
+        };
+
+        let mut known = self.proxied_connections.borrow_mut();
+        for connection in connections.iter().filter(|connection| !connection.is_open) {
+            let (local, remote) = connection.ports;
+            if is_own(local) || is_own(remote) {
+                known.extend([(local, remote), (remote, local)]);
+            }
+        }
     }
 
     pub(crate) fn first_bypass(&self) -> Option<(usize, Port)> {

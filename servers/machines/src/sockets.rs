@@ -12,11 +12,23 @@ use crate::protocol::Port;
 
 /// The end of the remote address of a socket that listens.
 const NO_REMOTE_PORT: &str = ":0000 ";
+/// The states of an open connection in `/proc/net/tcp`, and in the output of `netstat`.
+const OPEN_STATES: [&str; 6] = ["01", "02", "03", "ESTABLISHED", "SYN_SENT", "SYN_RCVD"];
+
+/// One end of a TCP connection.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Connection {
+    /// The local and the remote port.
+    pub(crate) ports: (u16, u16),
+    /// Whether neither end has closed it.
+    pub(crate) is_open: bool,
+}
 
 /// A row of `/proc/net/tcp` or `/proc/net/udp`.
 struct Socket {
     ports: (u16, u16),
     is_listening: bool,
+    is_open: bool,
     /// For a listening socket, the number by which links in `/proc/PID/fd` refer to it.
     inode: u64,
 }
@@ -31,8 +43,9 @@ fn read_socket_table(protocol: &str, needle: &str) -> Vec<Socket> {
         let mut fields = line.split_ascii_whitespace().skip(1);
         let ports = (port(fields.next()?)?, port(fields.next()?)?);
         let is_listening = ports.1 == 0;
-        let inode = if is_listening { fields.nth(6)?.parse().ok()? } else { 0 };
-        Some(Socket { ports, is_listening, inode })
+        let is_open = OPEN_STATES.contains(&fields.next()?);
+        let inode = if is_listening { fields.nth(5)?.parse().ok()? } else { 0 };
+        Some(Socket { ports, is_listening, is_open, inode })
     };
     text.lines().filter(|line| line.contains(needle)).filter_map(socket).collect()
 }
@@ -83,27 +96,34 @@ pub(crate) fn read_output(command: &mut Command) -> String {
     String::from_utf8_lossy(&bytes).into_owned()
 }
 
-/// Returns the local and remote port of every TCP connection. Closed connections remain listed for
-/// up to a minute, in the state `TIME_WAIT`.
+/// Returns the local and remote port of every connection in [`list_connections`].
 pub(crate) fn tcp_connections() -> SortedSet<(u16, u16)> {
+    list_connections().into_iter().map(|connection| connection.ports).collect()
+}
+
+/// Returns every TCP connection. Closed connections remain listed for up to a minute, in the state
+/// `TIME_WAIT`.
+pub(crate) fn list_connections() -> Vec<Connection> {
     if cfg!(target_os = "linux") {
         return read_socket_table("tcp", "")
             .into_iter()
             .filter(|it| !it.is_listening)
-            .map(|it| it.ports)
+            .map(|Socket { ports, is_open, .. }| Connection { ports, is_open })
             .collect();
     }
     parse_netstat(&read_output(Command::new("netstat").args(["-an", "-p", "tcp"])))
 }
 
 /// Parses the output of BSD's `netstat`, in which a dot precedes each port.
-fn parse_netstat(text: &str) -> SortedSet<(u16, u16)> {
-    let ports = |line: &str| {
-        let mut ports =
-            line.split_whitespace().skip(3).map(|it| it.rsplit_once('.')?.1.parse().ok());
-        Some((ports.next()??, ports.next()??))
+fn parse_netstat(text: &str) -> Vec<Connection> {
+    let port = |address: &str| address.rsplit_once('.')?.1.parse::<u16>().ok();
+    let connection = |line: &str| {
+        let mut fields = line.split_whitespace().skip(3);
+        let ports = (port(fields.next()?)?, port(fields.next()?)?);
+        let is_open = fields.next().is_none_or(|state| OPEN_STATES.contains(&state));
+        Some(Connection { ports, is_open })
     };
-    text.lines().filter_map(ports).collect()
+    text.lines().filter_map(connection).collect()
 }
 
 #[cfg(test)]
@@ -130,6 +150,8 @@ mod tests {
                     tcp4       0      0  127.0.0.1.52011  127.0.0.1.14001  TIME_WAIT\n\
                     tcp6       0      0  ::1.14001        ::1.52012        ESTABLISHED\n\
                     tcp4       0      0  *.14001          *.*              LISTEN\n";
-        assert_eq!(parse_netstat(text), [(52011, 14001), (14001, 52012)].into());
+        let closed = Connection { ports: (52011, 14001), is_open: false };
+        let open = Connection { ports: (14001, 52012), is_open: true };
+        assert_eq!(parse_netstat(text), [closed, open]);
     }
 }

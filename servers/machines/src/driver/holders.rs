@@ -24,6 +24,13 @@ pub(crate) struct Holders {
     pub(crate) project: Option<Project>,
 }
 
+impl Holders {
+    async fn listening_ports(&self, node: usize) -> Vec<Port> {
+        let reply = self.connections[node].call(|id| ControlMessage::Ports { id }).await;
+        serde_json::from_value(reply.unwrap_or_default()).unwrap_or_default()
+    }
+}
+
 impl Driver for Holders {
     fn connect(&self, node: usize, ip: Ipv4Addr, port: u16) -> Task<'_, io::Result<Stream>> {
         Box::pin(async move {
@@ -132,10 +139,8 @@ impl Driver for Holders {
     fn find_bypass(&self) -> Task<'_, Option<(usize, String)>> {
         Box::pin(async move {
             let (proxies, mut ports) = (self.proxies.as_ref()?, Vec::new());
-            for (node, holder) in self.connections[..self.dirs.len()].iter().enumerate() {
-                let found =
-                    holder.call(|id| ControlMessage::Ports { id }).await.unwrap_or_default();
-                let found: Vec<Port> = serde_json::from_value(found).unwrap_or_default();
+            for node in 0..self.dirs.len() {
+                let found = self.listening_ports(node).await;
                 ports.extend(found.into_iter().map(|port| (port, node)));
             }
             proxies.detect_bypass(
@@ -150,6 +155,15 @@ impl Driver for Holders {
                     (node, format!("UDP port {port} is open, but proxies carry only TCP"))
                 }
             })
+        })
+    }
+
+    fn excuse_closed_connections(&self, node: usize) -> Task<'_, ()> {
+        Box::pin(async move {
+            let Some(proxies) = &self.proxies else { return };
+            let ports = self.listening_ports(node).await;
+            let connections = spawn_blocking(sockets::list_connections).await.unwrap_or_default();
+            proxies.excuse_closed_connections(node, &ports, &connections);
         })
     }
 

@@ -43,5 +43,9 @@ pub(crate) trait Driver: std::fmt::Debug {
         Box::pin(async { None })
     }
 
+    fn excuse_closed_connections(&self, _node: usize) -> Task<'_, ()> {
+        Box::pin(async {})
+    }
+
     fn save_log(&self, _node: usize) {}
 }

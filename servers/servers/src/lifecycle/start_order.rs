@@ -81,6 +81,9 @@ impl StartOrder {
             while check.retries.is_none_or(|retries| failures < retries.max(1)) {
                 sleep(if is_starting() { check.start_interval } else { check.interval }).await;
                 if timeout(check.timeout, machines.run(node, launch.clone())).await == Ok(Ok(())) {
+                    // The check connects to the node's real port. A proxy would not do, since it
+                    // accepts connections before the server does.
+                    machines.excuse_closed_connections(node).await;
                     return stages[node].set(Stage::Healthy);
                 }
                 failures += u64::from(!is_starting());

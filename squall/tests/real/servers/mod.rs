@@ -23,6 +23,7 @@ mod faults;
 mod files;
 #[cfg(target_os = "linux")]
 mod findings;
+mod health_checks;
 mod hosted;
 #[cfg(target_os = "linux")]
 mod hunts;
