@@ -38,6 +38,7 @@ pub use self::http::escape::escape_for_url;
 pub use self::http::get as http_get;
 pub use self::http::html::{Field, Page};
 pub use self::http::mapping::configure as configure_mapping;
+pub use self::http::tally::ResultTally;
 
 /// The name of the field and of the placeholder that stay the same when a request is retried.
 pub const REQUEST_ID: &str = "request_id";
@@ -211,6 +212,8 @@ pub struct Target {
     pub is_final: bool,
     /// The last fencing token issued on behalf of a server that has none.
     pub tokens: Rc<Cell<u64>>,
+    /// The tally for the results of an HTTP mapping, if the mapping itself is to be checked.
+    pub results: Option<ResultTally>,
 }
 
 impl Target {

@@ -62,6 +62,13 @@ impl Mailbox {
         self.wake();
     }
 
+    /// Ends a run in real time.
+    pub(crate) fn stop_world(&self) {
+        if let Some((bell, _)) = self.doorbell.get() {
+            bell.stop();
+        }
+    }
+
     pub(crate) fn wake(&self) {
         if let Some(has_output) = &self.has_output {
             has_output.notify_one();

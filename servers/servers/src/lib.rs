@@ -79,7 +79,7 @@ pub use self::antithesis::{FailedAssertion, SdkRecords};
 pub use self::drivers::{TestCounts, TestOutput, last_driver_outputs, runner_variables};
 pub use self::errors::LogExcerpt;
 use self::faults::leader::LeaderTracker;
-pub use self::file::{ClusterFile, Overrides};
+pub use self::file::{ClusterFile, Overrides, check_mapping};
 use self::host::{Mailbox, Network, ServerHost};
 pub use self::inspection::CommandOutput;
 use self::lockstep::Pacer;
@@ -87,6 +87,7 @@ use self::runtime::{Launch, Observations, RuntimeCommand, RuntimeConfig, Startup
 use self::simulated::RemoteClock;
 pub use self::simulated::SimulatedServers;
 pub use self::waits::{longest_wait, simulated_time};
+pub use squall_clients::ResultTally;
 pub use squall_machines::{
     ChangeKind, ChangedFiles, Clock, Environment, FileChange, HttpMessage, NodeDisk, ShimCommand,
     ShimLauncher, Simulation, Snapshots, Status, Unavailable, check_backend, check_power_loss,
@@ -115,7 +116,8 @@ pub struct Servers {
 
 impl Servers {
     /// Starts a plan's servers, and waits until they serve clients. Their output goes to `logs`.
-    /// The plan is then restricted to the parts of the workload that the client supports.
+    /// The plan is then restricted to the parts of the workload that the client supports. A caller
+    /// that passes `results` must call [`check_mapping`] afterward, even if this fails.
     ///
     /// # Errors
     /// Fails if the cluster file is invalid, or if a server does not start.
@@ -123,8 +125,10 @@ impl Servers {
         plan: &mut Plan,
         workload: &'static Workload,
         logs: PathBuf,
+        results: Option<ResultTally>,
     ) -> Result<Self, Failure> {
-        let (servers, launch) = Self::prepare(plan, workload, logs, None)?;
+        let (servers, mut launch) = Self::prepare(plan, workload, logs, None)?;
+        launch.count_results(results);
         servers.spawn_runtime(plan, workload, move |started| runtime::run(launch, &started))
     }
 
@@ -186,7 +190,9 @@ impl Servers {
             clock: None,
         };
         let plan = plan.clone();
-        let config = RuntimeConfig { file, knob, plan, workload, logs, links, leader, simulation };
+        let results = None;
+        let config =
+            RuntimeConfig { file, knob, plan, workload, logs, links, leader, simulation, results };
         Ok((servers, Launch { config, mailboxes, has_output, orders }))
     }
 

@@ -9,7 +9,7 @@ use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
 use serde_json::Value;
-use squall_clients::Capabilities;
+use squall_clients::{Capabilities, ResultTally};
 use squall_machines::{Change, Environment, Exit, Links, Simulation, Status};
 use squall_node::ActorId;
 use squall_terminal::exit::Failure;
@@ -57,11 +57,19 @@ pub(crate) struct RuntimeConfig {
     pub(crate) leader: LeaderTracker,
     /// The parent of the machines' files and their environment, if they run in virtual time.
     pub(crate) simulation: Option<(PathBuf, Environment)>,
+    /// The tally for the file's HTTP mapping, if the caller checks that for mistakes.
+    pub(crate) results: Option<ResultTally>,
 }
 
 impl RuntimeConfig {
     pub(crate) fn boot_seed(&self) -> u64 {
         self.plan.knobs.servers.boot.map_or(self.plan.seed, |boot| boot.seed)
+    }
+
+    /// Returns whether a run should end early because of a mistake in the mapping. A simulated run
+    /// never does, since the tally depends on other runs and on the real clock.
+    pub(crate) fn has_mistake_in_mapping(&self) -> bool {
+        self.simulation.is_none() && self.results.as_ref().is_some_and(ResultTally::should_end_run)
     }
 
     pub(crate) fn command_log(&self) -> PathBuf {
@@ -186,6 +194,12 @@ pub(crate) struct Started {
 }
 
 impl Launch {
+    /// Makes the file's own mapping count its results. That of a built-in client has no mistakes.
+    pub(crate) fn count_results(&mut self, results: Option<ResultTally>) {
+        let has_mapping = self.config.file.uses_mapping(self.config.knob.client.as_deref());
+        self.config.results = results.filter(|_| has_mapping);
+    }
+
     pub(crate) async fn start(self) -> Result<(Started, StartupInfo), Failure> {
         let config = Rc::new(self.config);
         let (sender, mut exits) = unbounded_channel();
@@ -292,7 +306,10 @@ impl Cluster {
                     // Lets the World's thread fetch the HTTP messages between the nodes.
                     mailboxes.first().filter(|_| !is_closed).into_iter().for_each(Mailbox::wake);
                 }
-                _ = traffic.tick() => mailboxes.iter().for_each(Mailbox::wake),
+                _ = traffic.tick() => {
+                    mailboxes.iter().for_each(Mailbox::wake);
+                    self.stop_on_mistake();
+                }
             }
         };
         self.finish(history, exits, &stall).await
@@ -318,6 +335,7 @@ impl Cluster {
             tokio::select! {
                 biased;
                 () = self.run_final_checks(history.as_deref(), &mut observations) => {}
+                () = wait_for_mistake(&config), if config.simulation.is_none() => {}
                 storm = self.connector.wait_for_storm(), if is_watched => {
                     self.connector.record_livelock(&storm);
                     observations.findings.push(storm);
@@ -349,6 +367,12 @@ impl Cluster {
             self.connector.machines.simulation().and_then(|it| simulation_failure(it));
         observations.digest = self.connector.machines.simulation().map(|it| it.digest());
         observations
+    }
+
+    fn stop_on_mistake(&self) {
+        if self.connector.config.has_mistake_in_mapping() {
+            self.connector.mailboxes.iter().for_each(Mailbox::stop_world);
+        }
     }
 
     /// Adds the changes to the connections between simulated nodes to the trace.
@@ -454,6 +478,13 @@ impl Cluster {
         let (actor, status) = (actor_id(exit.node), exit.status.to_string());
         mailbox.push_output(Some(exit.incarnation), finding_output(exit.node, found));
         mailbox.push_output(Some(exit.incarnation), Output::Exit { actor, status });
+    }
+}
+
+/// Waits for a mistake in the mapping, which would make the final checks retry for a long time.
+async fn wait_for_mistake(config: &RuntimeConfig) {
+    while !config.has_mistake_in_mapping() {
+        sleep(TRAFFIC_INTERVAL).await;
     }
 }
 

@@ -173,6 +173,7 @@ impl Connector {
             pipelines: self.config.plan.knobs.clients.pipeline.is_some(),
             is_final: self.is_final,
             tokens: Rc::clone(&self.tokens),
+            results: self.config.results.clone(),
         }
     }
 

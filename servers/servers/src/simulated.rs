@@ -7,6 +7,7 @@ use std::rc::Rc;
 use std::sync::Mutex;
 use std::sync::mpsc::{Receiver, Sender, channel};
 
+use squall_clients::ResultTally;
 use squall_machines::{Activity, ChangedFiles, Environment, Simulation};
 use squall_terminal::exit::{Cause, Failure};
 use squall_workload::Workload;
@@ -43,8 +44,10 @@ impl SimulatedServers {
         workload: &'static Workload,
         dirs: (PathBuf, PathBuf),
         environment: Environment,
+        results: Option<ResultTally>,
     ) -> Result<Self, Failure> {
-        let (mut servers, launch) = prepare(plan, workload, dirs, environment)?;
+        let (mut servers, mut launch) = prepare(plan, workload, dirs, environment)?;
+        launch.count_results(results);
         let (runtime, info) = PausedRuntime::start(launch)?;
         servers.record_startup(plan, workload, info);
         Ok(Self { servers, runtime: Rc::new(RefCell::new(runtime)), writes_activity: true })

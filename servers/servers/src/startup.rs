@@ -457,6 +457,9 @@ impl Startup<'_> {
         if stop::is_requested() || machines.simulation().is_some_and(|it| it.failure().is_some()) {
             return Err(StartupError::interrupted());
         }
+        if config.has_mistake_in_mapping() {
+            return Err(Error { line: 0, text: "the mapping has a mistake".to_owned() }.into());
+        }
         self.connector.show_progress();
         if let Some(storm) = machines.simulation().and_then(|simulation| simulation.storm()) {
             return Err(StartupError::from_storm(self.connector.describe_storm(storm)));

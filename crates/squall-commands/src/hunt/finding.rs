@@ -144,21 +144,18 @@ pub(crate) fn run_and_save(
     request: &HuntRequest,
     mut plan: Arc<Plan>,
 ) -> Result<(SavedRunDir, CheckedRun), Failure> {
-    run_and_update_plan(request, &mut plan)
+    run_and_update_plan(request, &mut plan, request.test.log_options)
 }
 
 /// Like [`run_and_save`], but records in the plan what a run on real servers has determined.
 pub(crate) fn run_and_update_plan(
     request: &HuntRequest,
     plan: &mut Arc<Plan>,
+    options: LogOptions,
 ) -> Result<(SavedRunDir, CheckedRun), Failure> {
     let saved = Store::new(&request.test.store).create_run(&plan.workload, &run_dir_name())?;
     // A hunt saves only the runs that have not passed.
-    let options = LogOptions {
-        detail: RunDetail::WithLines,
-        compares_errors: true,
-        ..request.test.log_options
-    };
+    let options = LogOptions { detail: RunDetail::WithLines, compares_errors: true, ..options };
     let performed = execute_plan(plan, &saved, options);
     let (checked, _) = performed.inspect_err(|_| saved.abandon())?;
     Ok((saved, checked))

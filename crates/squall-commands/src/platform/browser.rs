@@ -69,6 +69,7 @@ unsupported! {
     run_counter_demo(&DemoArgs) -> u8;
     run_servers(&mut Arc<Plan>, Trace, &SavedRunDir, LogOptions) -> (Report, Option<Infallible>);
     run_servers_unsaved(Plan) -> Report;
+    run_trial(&Cluster, &Plan) -> Option<Obstacle>;
     serve_demos(BTreeMap<String, String>, String) -> String;
     simulate_servers(&mut Arc<Plan>, Trace, Option<&Path>) -> Report;
     start_live_run(Plan, PathBuf, bool) -> Box<dyn RunSource>;

@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use nix::sys::resource::{UsageWho, getrusage};
 use squall_page::RunSource;
-use squall_servers::Simulation;
+use squall_servers::{ResultTally, Simulation, check_mapping};
 pub(crate) use squall_tcp::available_memory;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stderr;
@@ -38,7 +38,7 @@ pub(crate) use crate::servers::replay_inputs::{find_changed_inputs, warn_about_v
 use crate::servers::simulation::{self, ReopenedServers};
 pub(crate) use crate::servers::simulation::{
     Recording, activity_without_faults, add_source_lines, find_obstacle, log_system_calls,
-    observe_servers, run as simulate_servers,
+    observe_servers, run as simulate_servers, run_trial,
 };
 use crate::simulation::live::LiveRun;
 pub(crate) use crate::start_time::replace_start_time;
@@ -69,13 +69,25 @@ pub(crate) fn run_servers(
         return Ok((report, Some(files)));
     }
 
-    let (world, servers) = crate::servers::start(plan, &run_dir.node_log_dir()?)?;
+    let results = options.checks_mapping.then(ResultTally::default);
+    let report = run_in_real_time(plan, trace, run_dir, results.clone());
+    check_mapping(plan, results.as_ref().and_then(ResultTally::find_mistake))?;
+    Ok((report?, None))
+}
+
+fn run_in_real_time(
+    plan: &mut Arc<Plan>,
+    trace: Option<Box<dyn Write>>,
+    run_dir: &SavedRunDir,
+    results: Option<ResultTally>,
+) -> Result<Report, Failure> {
+    let (world, servers) = crate::servers::start(plan, &run_dir.node_log_dir()?, results)?;
     run_dir.write_plan(plan)?;
 
     let mut report = run_world(world, plan, trace);
     servers.record_fault_targets(Arc::make_mut(plan));
     servers.finish_with_history(&mut report, |it| format_client_history(plan, it));
-    Ok((report, None))
+    Ok(report)
 }
 
 /// Runs a plan on its servers, and discards their logs.
@@ -89,7 +101,7 @@ pub(crate) fn run_servers_unsaved(plan: Plan) -> Result<Report, Failure> {
     let logs = tempfile::TempDir::with_prefix("squall-")?;
     let mut guard = spawn_cleanup_guard()?;
     guard.register_dir(logs.path());
-    let (world, servers) = crate::servers::start(&mut plan, logs.path())?;
+    let (world, servers) = crate::servers::start(&mut plan, logs.path(), None)?;
     let mut report = run_world(world, &plan, None);
     servers.finish(&mut report);
     Ok(report)

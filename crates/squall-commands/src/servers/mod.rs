@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
 
 use squall_config::{Entry, Error};
-use squall_servers::{Clock, ClusterFile, Overrides, Servers, check_power_loss};
+use squall_servers::{Clock, ClusterFile, Overrides, ResultTally, Servers, check_power_loss};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{StatusLine, escape_for_display, print_stderr};
 use squall_terminal::suggestions::unknown_name_message;
@@ -466,13 +466,18 @@ pub(crate) const OPEN_FILES_TARGET: u64 = 10_240;
 
 /// Starts a plan's servers, and builds the World around them. Their output goes to `logs`. The plan
 /// is restricted to the requests that their client supports.
-pub(crate) fn start(plan: &mut Arc<Plan>, logs: &Path) -> Result<(World, Servers), Failure> {
+pub(crate) fn start(
+    plan: &mut Arc<Plan>,
+    logs: &Path,
+    results: Option<ResultTally>,
+) -> Result<(World, Servers), Failure> {
     let workload = check_plan(plan)?;
     let mut status = StatusLine::new();
     // If this fails, a server that runs into the limit is reported as not started.
     rlimit::increase_nofile_limit(OPEN_FILES_TARGET).ok();
     status.set("starting the servers");
-    let servers = Servers::start(Arc::make_mut(plan), workload, std::path::absolute(logs)?)?;
+    let servers =
+        Servers::start(Arc::make_mut(plan), workload, std::path::absolute(logs)?, results)?;
     status.clear();
     for (node, address) in servers.addresses() {
         print_stderr(&format!("{node} listens on {address}"));

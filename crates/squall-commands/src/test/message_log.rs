@@ -21,6 +21,10 @@ pub(crate) struct LogOptions {
     pub(crate) delivers_reports: bool,
     /// If an application has errors, send the requests again one at a time.
     pub(crate) compares_errors: bool,
+    /// Fail if no response has a value that the cluster file's HTTP mapping requires. A lesson's
+    /// mapping is known to be right, and a shrunk run has too few responses to tell.
+    #[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a browser runs no servers"))]
+    pub(crate) checks_mapping: bool,
     pub(crate) detail: RunDetail,
 }
 

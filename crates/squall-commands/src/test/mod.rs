@@ -113,7 +113,7 @@ fn run_request(
     {
         let _progress = platform::show_progress(&request, "trial run without faults");
         let plan = request.generate_plan(0);
-        if let Some(obstacle) = platform::find_obstacle(cluster, plan.clone()) {
+        if let Some(obstacle) = platform::run_trial(cluster, &plan)? {
             return Err(obstacle.save_if_not_ready(plan, &request.store).into_failure());
         }
     }
@@ -201,8 +201,8 @@ fn run_seed(
         print_stdout(&report::json_start_line(&plan))?;
     }
     let is_only = request.seeds.is_none() && request.test_count == 1;
-    let options =
-        LogOptions { delivers_reports: is_only, compares_errors: true, ..request.log_options };
+    let options = LogOptions { compares_errors: true, checks_mapping: true, ..request.log_options };
+    let options = LogOptions { delivers_reports: is_only, ..options };
     let progress = platform::show_progress(request, "running");
     let (checked, wall_time) = execute_plan(&mut plan, &run_dir, options)
         .map_err(|failure| unready::clean_up(failure, &plan, &run_dir, &request.store))?;

@@ -10,6 +10,7 @@ mod response;
 mod route;
 mod selector;
 mod session;
+pub(crate) mod tally;
 
 use http_body_util::{BodyExt, Limited};
 use hyper::client::conn::http1::SendRequest;

@@ -38,6 +38,8 @@ pub(super) enum StatusOutcome {
 pub(super) struct StatusCase {
     conditions: Vec<BodyCondition>,
     pub(super) outcome: StatusOutcome,
+    /// Its line in the cluster file.
+    pub(super) line: usize,
 }
 
 enum BodyCondition {
@@ -58,6 +60,14 @@ impl StatusCase {
             }
             BodyCondition::Exists(at) => reply.get(at).is_some_and(|found| !found.is_null()),
             BodyCondition::Contains(text) => to_plain_text(&reply.body).contains(text),
+        })
+    }
+
+    /// Returns whether a response has all the values that the conditions test.
+    pub(super) fn can_test(&self, reply: &Reply) -> bool {
+        self.conditions.iter().all(|condition| match condition {
+            BodyCondition::Equals(at, _) | BodyCondition::Exists(at) => reply.get(at).is_some(),
+            BodyCondition::Contains(_) => true,
         })
     }
 
@@ -96,8 +106,8 @@ pub(super) fn parse_cases(
         conditions.extend(
             entry.get("contains").map(Entry::text).transpose()?.map(BodyCondition::Contains),
         );
-        cases
-            .push(StatusCase { conditions, outcome: parse_outcome(entry, &status.key, function)? });
+        let outcome = parse_outcome(entry, &status.key, function)?;
+        cases.push(StatusCase { conditions, outcome, line: entry.line });
     }
     Ok(cases)
 }

@@ -58,6 +58,17 @@ impl Selector {
         }
     }
 
+    /// Returns whether it selects from every element of a list.
+    pub(super) fn has_wildcard(&self) -> bool {
+        matches!(self, Self::Pointers(pointers) if pointers.to_string().contains("/*"))
+    }
+
+    /// Like [`Selector::describe`], with an article.
+    pub(super) fn describe_wanted(&self) -> String {
+        let start = if matches!(self, Self::Pointers(_)) { "a value at" } else { "a" };
+        format!("{start} {}", self.describe())
+    }
+
     /// Names the value, for an error about its absence.
     pub(super) fn describe(&self) -> String {
         match self {

@@ -12,6 +12,7 @@ use super::mapping::Routes;
 use super::reply::Reply;
 use super::response::StatusOutcome;
 use super::route::Route;
+use super::tally::Exchange;
 use crate::{
     HttpStatus, Pending, REQUEST_ID, SendOutcome, Session, Target, indeterminate_error, refusal,
     request_id, request_type, to_plain_text, unsupported_error,
@@ -60,12 +61,15 @@ impl MappedSession {
                 Err(_) => tab.last_status().is_some_and(|code| route.statuses.contains_key(&code)),
             };
             let reply = reply?;
-            interpret(route, &reply, &|| tab.describe(&reply))?
+            let result = interpret(route, &reply, &|| tab.describe(&reply));
+            self.count_results(route, request, &reply);
+            result?
         } else {
             let is_mapped = |status| route.statuses.contains_key(&status);
             let sent = self.http.send_following_redirects(route.build(&fields, &[])?, &is_mapped);
             let reply = Reply::new(sent.await?);
             self.is_mapped = route.find_case(&reply).is_some();
+            self.count_results(route, request, &reply);
             interpret(route, &reply, &|| self.describe(&reply))?
         };
 
@@ -75,6 +79,18 @@ impl MappedSession {
             self.token = result.insert("token".to_owned(), number.into()).map(|it| (number, it));
         }
         Ok(result.into())
+    }
+
+    fn count_results(&self, route: &Route, request: &Value, reply: &Reply) {
+        let Target { results: Some(results), client, .. } = &self.http.target else { return };
+
+        // The mapping does not describe the page to which a client without a login is sent.
+        let is_diverted = self.http.was_redirected && !reply.follows_action;
+        let lacks_login = is_diverted || reply.asks_for_password();
+        if !lacks_login || interpret(route, reply, &String::new).is_ok() {
+            let describe = &|| self.describe(reply);
+            results.record(route, &Exchange { client, request, reply, describe });
+        }
     }
 
     fn describe(&self, reply: &Reply) -> String {

@@ -365,6 +365,11 @@ impl ClusterFile {
         error.in_file(&display_path(&self.path))
     }
 
+    /// Returns whether the client is the file's HTTP mapping, given the value of `--client`.
+    pub(crate) fn uses_mapping(&self, client: Option<&str>) -> bool {
+        client::is_mapping(&self.settings, Overrides { workload: None, client })
+    }
+
     /// Returns the directory in which commands run.
     pub(crate) fn directory(&self) -> PathBuf {
         self.path.parent().unwrap_or(Path::new("/")).to_owned()
@@ -460,4 +465,15 @@ fn read_text(path: &Path) -> Result<String, Failure> {
         return Err(invalid(line, "the file is not UTF-8 text; save it as UTF-8"));
     }
     Ok(String::from_utf8_lossy(&bytes).replace("\r\n", "\n"))
+}
+
+/// Reports the mistake that a [`crate::ResultTally`] has found in the mapping of a plan's file.
+///
+/// # Errors
+/// Fails with the file's name and line if there is a `mistake`.
+pub fn check_mapping(plan: &Plan, mistake: Option<Error>) -> Result<(), Failure> {
+    match mistake.zip(plan.knobs.servers.cluster.as_ref()) {
+        Some((error, knob)) => Err(Failure::data(error.in_file(&display_path(&knob.file)))),
+        None => Ok(()),
+    }
 }

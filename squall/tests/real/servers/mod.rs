@@ -35,6 +35,8 @@ mod lines;
 mod linux;
 #[cfg(target_os = "linux")]
 mod livelocks;
+#[cfg(target_os = "linux")]
+mod mapping_mistakes;
 mod nemesis;
 mod own_checks;
 #[cfg(target_os = "linux")]

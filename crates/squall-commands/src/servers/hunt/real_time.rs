@@ -19,6 +19,7 @@ use crate::hunt::evidence::ErrorRun;
 use crate::hunt::finding::{self, FindingOrigin, ReproductionStats, RunSize, SavedFinding};
 use crate::hunt::report::{self, HuntOutcome, HuntScope};
 use crate::hunt::request::HuntRequest;
+use crate::test::LogOptions;
 
 /// Removing faults may take a quarter of the budget, or at least this long.
 const SHRINK_TIME_MIN: Duration = Duration::from_secs(90);
@@ -37,6 +38,7 @@ struct State {
     label: String,
     /// The runs that may still be removed.
     saved: Vec<(Arc<Plan>, SavedRunDir)>,
+    has_run: bool,
 }
 
 impl Executor for RealTime<'_> {
@@ -49,7 +51,10 @@ impl Executor for RealTime<'_> {
         // Without a terminal, the line after each run is enough.
         let progress = is_interactive(&std::io::stderr())
             .then(|| Progress::start(self.request, &self.state().label));
-        let (saved, checked) = finding::run_and_update_plan(self.request, &mut plan)?;
+        // The first run takes the place of a trial run.
+        let checks_mapping = !std::mem::replace(&mut self.state().has_run, true);
+        let options = LogOptions { checks_mapping, ..self.request.test.log_options };
+        let (saved, checked) = finding::run_and_update_plan(self.request, &mut plan, options)?;
         drop(progress);
 
         let faults = report::format_counts(&fault_counts(&plan)).replace('\u{a0}', " ");

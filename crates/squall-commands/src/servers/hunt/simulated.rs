@@ -4,6 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use squall_servers::ResultTally;
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{StatusLine, escape_for_display, print_stderr, print_stdout};
 use squall_terminal::stop;
@@ -37,9 +38,10 @@ pub(crate) fn search(
 ) -> Result<Result<HuntOutcome, Obstacle>, Failure> {
     let mut simulator = Simulator::new(&request.test)?;
     simulator.compares_boots = !hunt.is_brief;
+    simulator.results = (!hunt.is_brief).then(ResultTally::default);
     let first = hunt.empty_plan(&simulator, request.runs.start);
     let progress = Progress::start(request, "trial run without faults");
-    let obstacle = simulator.find_obstacle(first.clone());
+    let obstacle = simulator.run_trial(&first)?;
     let obstacle = obstacle.map(|why| why.save_if_not_ready(first.clone(), &request.test.store));
     drop(progress);
     if let Some(why) = obstacle {
@@ -111,6 +113,7 @@ fn search_after_trial(
         }
     });
     drop(progress);
+    simulator.check_mapping()?;
     if let Err(failure) = searched {
         if found.is_empty() {
             return Ok(Err(failure.into()));

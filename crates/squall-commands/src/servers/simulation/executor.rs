@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use squall_servers::Snapshots;
+use squall_servers::{ResultTally, Snapshots, check_mapping};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::print_stderr;
 use squall_terminal::stop;
@@ -12,7 +12,7 @@ use squall_workbench::check_run;
 use squall_workbench::server_hunt::{Executor, ServerRun};
 use squall_world::Plan;
 
-use super::{Obstacle, RunOptions, Scratch, find_obstacle_with, run_with};
+use super::{Obstacle, RunOptions, Scratch, find_obstacle_with, run_trial_with, run_with};
 use crate::test::TestRequest;
 
 /// If this variable is set, every run is repeated without snapshots, and the two are compared.
@@ -25,6 +25,8 @@ pub(crate) struct Simulator<'r> {
     pub(crate) snapshots: Snapshots,
     /// Whether a second boot tests that runs repeat. A finding is always run again in any case.
     pub(crate) compares_boots: bool,
+    /// The results of the file's HTTP mapping in all runs so far, unless it is known to be right.
+    pub(crate) results: Option<ResultTally>,
     has_no_success: AtomicBool,
     has_refused_write: AtomicBool,
     _scratch: Arc<Scratch>,
@@ -41,15 +43,28 @@ impl<'r> Simulator<'r> {
             request,
             snapshots,
             compares_boots: true,
+            results: None,
             has_no_success: AtomicBool::new(false),
             has_refused_write: AtomicBool::new(false),
             _scratch: scratch,
         })
     }
 
-    /// Like [`find_obstacle`](super::find_obstacle), but also tests the snapshots.
-    pub(crate) fn find_obstacle(&self, plan: Plan) -> Option<Obstacle> {
-        find_obstacle_with(self.request.cluster.as_ref()?, plan, Some(self))
+    /// Like [`run_trial`](super::run_trial), but also tests the snapshots.
+    pub(crate) fn run_trial(&self, plan: &Plan) -> Result<Option<Obstacle>, Failure> {
+        let Some(cluster) = &self.request.cluster else { return Ok(None) };
+        match &self.results {
+            Some(results) => run_trial_with(cluster, plan, Some(self), results),
+            None => Ok(find_obstacle_with(cluster, plan.clone(), Some(self), None)),
+        }
+    }
+
+    /// Fails if all runs together show a mistake in the mapping, as they may for a rare operation.
+    pub(crate) fn check_mapping(&self) -> Result<(), Failure> {
+        match self.results.as_ref().and_then(ResultTally::find_mistake) {
+            None => Ok(()),
+            mistake => check_mapping(&self.plan(0), mistake),
+        }
     }
 
     /// Returns whether every request of the trial run has failed.
@@ -83,17 +98,18 @@ impl<'r> Simulator<'r> {
         branch_times_us: &[u64],
         is_observed: bool,
     ) -> Result<ServerRun, Failure> {
+        let options =
+            || RunOptions { is_observed, results: self.results.clone(), ..RunOptions::default() };
         if plan.knobs.servers.boot.is_some() && self.snapshots.obstacle().is_none() {
             let snapshots = Some(self.snapshots.clone());
-            let options =
-                RunOptions { snapshots, branch_times_us, is_observed, ..RunOptions::default() };
-            let result = run_and_check(plan.clone(), options);
+            let result =
+                run_and_check(plan.clone(), RunOptions { snapshots, branch_times_us, ..options() });
             // A snapshot that cannot be restored disables the others, and costs only this attempt.
             if result.is_ok() || self.snapshots.obstacle().is_none() {
                 return result.inspect(|run| self.compare_with_boot(plan, run));
             }
         }
-        run_and_check(plan, RunOptions { is_observed, ..RunOptions::default() })
+        run_and_check(plan, options())
     }
 
     fn compare_with_boot(&self, plan: Plan, branch: &ServerRun) {

@@ -18,7 +18,8 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 
 use squall_history::observations::ObservationLog;
 use squall_servers::{
-    ACTIVITY_FILE, ChangeKind, CommandOutput, SimulatedServers, Simulation, Snapshots,
+    ACTIVITY_FILE, ChangeKind, CommandOutput, ResultTally, SimulatedServers, Simulation, Snapshots,
+    check_mapping,
 };
 use squall_terminal::exit::Failure;
 use squall_terminal::files::OutputKind;
@@ -48,6 +49,9 @@ use crate::test::{LogOptions, RunDetail, spawn_cleanup_guard};
 
 /// The length of the load in a trial run.
 const TRIAL_MS: u64 = 500;
+/// The least length of the load that tests a suspicious mapping, and its least number of requests.
+const MAPPING_TRIAL_MS: u64 = 3_000;
+const MAPPING_TRIAL_REQUESTS: u64 = 100;
 
 /// The directory for the files of simulations, and the guard that removes it if squall is killed.
 pub(crate) struct Scratch {
@@ -72,6 +76,8 @@ struct RunOptions<'a> {
     observations: Option<ObservationLog>,
     /// The time at which the run is stopped, if it lasts that long.
     until_ns: Option<u64>,
+    /// The tally for the results of the file's HTTP mapping.
+    results: Option<ResultTally>,
 }
 
 struct EndedRun {
@@ -141,13 +147,23 @@ pub(crate) fn run_and_save(
     plan: &mut Arc<Plan>,
     trace: Option<Box<dyn Write>>,
     run_dir: &SavedRunDir,
-    LogOptions { delivers_reports, detail, .. }: LogOptions,
+    LogOptions { delivers_reports, checks_mapping, detail, .. }: LogOptions,
 ) -> Result<(Report, Vec<(PathBuf, bool)>), Failure> {
     let logs = run_dir.node_log_dir()?;
     let saved_in = Some((&*run_dir.path, delivers_reports));
-    let options =
-        RunOptions { trace, logs: Some(&logs), saved_in, detail, ..RunOptions::default() };
-    let mut ended = run_with(plan, options)?;
+    let results = checks_mapping.then(ResultTally::default);
+    let options = RunOptions {
+        trace,
+        logs: Some(&logs),
+        saved_in,
+        detail,
+        results: results.clone(),
+        ..RunOptions::default()
+    };
+    let ended = run_with(plan, options);
+    check_mapping(plan, results.as_ref().and_then(ResultTally::find_mistake))?;
+
+    let mut ended = ended?;
     if detail == RunDetail::Brief {
         // An interpreter can have 100 MB, and is rarely the reason why a replay differs.
         ended.files.retain(|(_, is_program)| !is_program);
@@ -235,7 +251,7 @@ fn start(
     options: RunOptions<'_>,
     unsaved: &Path,
 ) -> Result<SimulatedServers, Failure> {
-    let RunOptions { logs, call_log, snapshots, branch_times_us, .. } = options;
+    let RunOptions { logs, call_log, snapshots, branch_times_us, results, .. } = options;
     let workload = check_plan(plan)?;
     let mut recorded = RecordedEnvironment::of(plan);
     let project = Project::of(plan);
@@ -258,7 +274,8 @@ fn start(
     let logs = logs.unwrap_or(unsaved).canonicalize()?;
     // The threads and processes of the run inherit the CPU, and never run at the same time.
     ProcessPool::pin_thread();
-    SimulatedServers::start(Arc::make_mut(plan), workload, (logs, unsaved.to_owned()), environment)
+    let dirs = (logs, unsaved.to_owned());
+    SimulatedServers::start(Arc::make_mut(plan), workload, dirs, environment, results)
 }
 
 fn run_with(plan: &mut Arc<Plan>, mut options: RunOptions<'_>) -> Result<EndedRun, Failure> {
@@ -312,22 +329,67 @@ fn run_with(plan: &mut Arc<Plan>, mut options: RunOptions<'_>) -> Result<EndedRu
 /// Also finds out when the servers begin to accept writes. A real run cannot probe for that without
 /// changing their data.
 pub(crate) fn find_obstacle(cluster: &Cluster, plan: Plan) -> Option<Obstacle> {
-    find_obstacle_with(cluster, plan, None)
+    find_obstacle_with(cluster, plan, None, None)
+}
+
+/// Like [`find_obstacle`], but also tests the file's HTTP mapping.
+///
+/// # Errors
+/// Fails if the mapping has a mistake.
+pub(crate) fn run_trial(cluster: &Cluster, plan: &Plan) -> Result<Option<Obstacle>, Failure> {
+    run_trial_with(cluster, plan, None, &ResultTally::default())
+}
+
+fn run_trial_with(
+    cluster: &Cluster,
+    plan: &Plan,
+    simulator: Option<&Simulator<'_>>,
+    results: &ResultTally,
+) -> Result<Option<Obstacle>, Failure> {
+    let obstacle = find_obstacle_with(cluster, plan.clone(), simulator, Some(results));
+    if obstacle.as_ref().is_some_and(Obstacle::is_server_failure) {
+        check_mapping(plan, results.find_mistake())?;
+    } else if obstacle.is_none() && results.has_suspect() && !stop::is_requested() {
+        // A server may omit a value at first, or by chance, so the mapping gets a longer run.
+        let mean_gap_ms = plan.ops.gap_max_ns / 2_000_000;
+        let load_ms = MAPPING_TRIAL_MS.max(MAPPING_TRIAL_REQUESTS * mean_gap_ms);
+        let mut longer = without_faults(plan.clone(), load_ms);
+        longer.knobs.servers.warm_up_ms = cluster.warm_up_ms.get().copied();
+
+        // The final reads would only be retried in vain. Other problems are left to later runs.
+        let until_ns = Some(load_ms.saturating_mul(1_000_000));
+        let options =
+            RunOptions { until_ns, results: Some(results.clone()), ..RunOptions::default() };
+        run_with(&mut Arc::new(longer), options).ok();
+        check_mapping(plan, results.find_mistake_early())?;
+    }
+    Ok(obstacle)
+}
+
+fn without_faults(mut plan: Plan, load_ms: u64) -> Plan {
+    plan.events.clear();
+    plan.knobs.servers.leader_faults.clear();
+    plan.phases.main_ms = load_ms;
+    plan.phases.recovery_ms = 0;
+    plan
 }
 
 fn find_obstacle_with(
     cluster: &Cluster,
-    mut plan: Plan,
+    plan: Plan,
     simulator: Option<&Simulator<'_>>,
+    results: Option<&ResultTally>,
 ) -> Option<Obstacle> {
-    plan.events.clear();
-    plan.knobs.servers.leader_faults.clear();
-    (plan.phases.main_ms, plan.phases.recovery_ms) = (plan.phases.main_ms.min(TRIAL_MS), 0);
+    let load_ms = plan.phases.main_ms.min(TRIAL_MS);
+    let plan = without_faults(plan, load_ms);
     let runs = match simulator {
         Some(simulator) => simulator.make_trial_runs(&plan),
         None => {
             let mut runs = Vec::new();
-            let run = |_: &Job<'_>| run_and_check(plan.clone(), RunOptions::default());
+            let run = |_: &Job<'_>| {
+                let options = RunOptions { results: results.cloned(), ..RunOptions::default() };
+                run_and_check(plan.clone(), options)
+            };
             WorkerPool::new(0..2, 2, stop::flag()).run(run, |it| runs.push(it)).map(|()| runs)
         }
     };

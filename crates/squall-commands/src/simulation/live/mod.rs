@@ -362,7 +362,7 @@ fn run(
     let perform = || -> Result<FinishedRun, Failure> {
         let (mut plan, logs) = (plan, run_dir.node_log_dir()?);
         let (mut world, servers, programs) = if plan.has_servers() {
-            let (world, servers) = crate::servers::start(&mut plan, &logs)?;
+            let (world, servers) = crate::servers::start(&mut plan, &logs, None)?;
             (world, Some(servers), None)
         } else {
             let homes = DataDirs::new(logs, shows_stderr)?;
