@@ -41,6 +41,10 @@ const RECORDS_MAX: usize = 10_000;
 const ERRORS_MAX: usize = 100;
 /// The longest time between an event and the reading of its stack trace.
 const LOG_DELAY_MS: u64 = 250;
+/// The title of the page with which Django responds if it does not show the exception.
+const DJANGO_ERROR_TITLE: &str = "Server Error (500)";
+const DJANGO_ADVICE: &str =
+    "Django prints none with DEBUG = False, unless LOGGING has a console handler. ";
 
 pub(crate) struct ErrorWatch {
     project: String,
@@ -425,11 +429,12 @@ fn to_finding(error: &ApplicationError<'_>, name: String, plan: &Plan) -> Findin
             )
         }
     };
+    let is_django = error.request.is_some_and(|request| request.text.contains(DJANGO_ERROR_TITLE));
+    let advice = if is_django { DJANGO_ADVICE } else { "" };
     let help = match (error.trace, status) {
         (None, Some(status)) => format!(
-            "no stack trace was found for it in the logs. Django prints none with DEBUG = False, \
-             unless LOGGING has a console handler. If status {} is a regular outcome, add it to \
-             the table http.{operation}",
+            "no stack trace was found for it in the logs. {advice}If status {} is a regular \
+             outcome, add it to the table http.{operation}",
             status.code
         ),
         (None, None) => {

@@ -36,6 +36,8 @@ def handle(post: str) -> int:
     if BEHAVIOR == "forbids":
         os.write(2, b"Forbidden (CSRF cookie not set.)\n")
         return 403
+    if BEHAVIOR == "has-bad-gateway":
+        return 502
     if BEHAVIOR == "starts-late":
         return 200 if time.monotonic() > STARTED + 0.5 else 500
     if BEHAVIOR == "fails-after-restart":

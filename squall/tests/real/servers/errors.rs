@@ -98,6 +98,15 @@ fn without_the_setting_an_error_is_a_warning_that_quotes_the_pages_title() {
 }
 
 #[test]
+fn only_djangos_error_page_gets_advice_about_django() {
+    let ended = test(&forum("races-silently", SETTING, ""), "");
+    assert_says(&ended, "in the logs. Django prints none with DEBUG = False");
+
+    let ended = test(&forum("has-bad-gateway", &format!("{SETTING}\ninit_timeout = '1s'"), ""), "");
+    assert_says(&ended, "in the logs. If status 502 is a regular outcome");
+}
+
+#[test]
 fn an_exception_in_a_thread_counts_although_every_request_succeeds() {
     let ended = test(&forum("fails-in-thread", SETTING, ""), "");
     assert_says(ended.assert_code(1), "logged an unhandled exception: ValueError: no address");
