@@ -39,22 +39,23 @@ use crate::runs::{self, SavedRun};
 use crate::story;
 use crate::test::server_report::compare_errors;
 use crate::test::{
-    LogOptions, ReportData, RunDetail, check_nodes_fit_in_memory, execute_plan, find_program, now,
-    report, run_dir_name, run_in_virtual_time,
+    JunitReport, LogOptions, ReportData, RunDetail, TestCase, check_nodes_fit_in_memory,
+    execute_plan, find_program, now, report, run_dir_name, run_in_virtual_time,
 };
 use squall_terminal::exit::{DATA, Failure, INTERRUPTED};
-use squall_terminal::out::{Painter, escape_for_display, print_stderr, print_stdout};
+use squall_terminal::out::{Painter, escape_for_display, print_stderr, print_stdout, quote_path};
 use squall_terminal::secrets::{Masker, MissingSecrets};
 use squall_terminal::stop;
 
 /// Replays a run and compares it with the original, by hash in virtual time and by verdict in real
 /// time.
 pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
+    let junit = JunitReport::for_replay(args)?;
     let (plan_file, dir) = match runs::load(&args.store, &args.run)? {
         SavedRun::Command(..) if args.clock.is_some() => {
             return Err(Failure::usage("--clock applies only to the runs of a cluster file"));
         }
-        SavedRun::Command(_, plan) => return platform::replay_command(&plan, args),
+        SavedRun::Command(_, plan) => return platform::replay_command(&plan, args, junit),
         SavedRun::Cluster(location) => location.require_plan(&args.run)?,
     };
     if args.exec.is_none() && (args.node.is_some() || args.step.is_some()) {
@@ -65,17 +66,28 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     if let Some((command, at)) = args.exec.as_ref().zip(args.at.as_ref()) {
         return platform::exec_in_servers(&plan, at, args.node.as_deref(), command);
     }
-    let before = PreviousRun::find(&plan, &plan_file, dir.as_deref());
+    replay_cluster(args, plan, &plan_file, dir.as_deref(), junit)
+}
+
+/// Replays all nodes of a plan. `dir` is the directory of its saved run, if it has one.
+fn replay_cluster(
+    args: &ReplayArgs,
+    mut plan: Arc<Plan>,
+    plan_file: &Path,
+    dir: Option<&Path>,
+    junit: Option<JunitReport>,
+) -> Result<u8, Failure> {
+    let before = PreviousRun::find(&plan, plan_file, dir);
     apply_clock_flags(Arc::make_mut(&mut plan), args)?;
     platform::warn_about_variables(&plan)?;
     // `latest` moves on when the replay is saved.
-    let original_dir = dir.as_deref().and_then(|dir| dir.canonicalize().ok());
+    let original_dir = dir.and_then(|dir| dir.canonicalize().ok());
     args.shrink.then(|| check_shrinkable(&plan)).transpose()?;
     stop::install_handler();
     if let Some(node) = &args.log_syscalls {
         log_system_calls(Plan::clone(&plan), node, Path::new(&args.store))?;
     }
-    let (run, compared, why_real) = replay_on_any_clock(args, &mut plan, before, dir.as_deref())?;
+    let (run, compared, why_real) = replay_on_any_clock(args, &mut plan, before, dir)?;
     let (checked, wall_time, saved) = continue_if_fixed(run, &compared, &mut plan, &args.store)?;
     let diverged = matches!(compared, ReplayComparison::Diverged { .. });
     let is_inconclusive = compared.is_inconclusive(&checked);
@@ -83,7 +95,7 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
     let is_changed = compared.has_other_program();
     let dirs = original_dir.zip(saved.as_ref()).filter(|_| is_changed);
     let difference = dirs.and_then(|(old, new)| difference::Comparison::between(&old, &new.path));
-    let dir = saved.as_ref().map(|saved| saved.path.as_path()).or(dir.as_deref());
+    let dir = saved.as_ref().map(|saved| saved.path.as_path()).or(dir);
     let shrink = |dir| MinimalPlan::find(&plan, &checked, dir, MinimizeOptions::THOROUGH);
     let smallest = dir.filter(|_| args.shrink).map(shrink).transpose()?;
     let data = ReportData {
@@ -97,6 +109,9 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         suggestion: None,
         real_time_reason: why_real.as_deref(),
     };
+    if let Some(junit) = junit {
+        write_junit(junit, &data, &compared)?;
+    }
     if args.json {
         let (lines, mut verdict) = format_json(&data, &compared, smallest.as_ref(), exit);
         verdict["difference"] = difference.map(|it| it.to_json()).into();
@@ -118,6 +133,38 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         report_divergence(&plan, dir)?;
     }
     Ok(exit)
+}
+
+/// Writes the replay as one test case, followed by the tests that failed in its drivers.
+fn write_junit(
+    mut junit: JunitReport,
+    data: &ReportData<'_>,
+    compared: &ReplayComparison,
+) -> Result<(), Failure> {
+    let ReportData { plan, checked, dir, wall_time, .. } = *data;
+
+    // A replay that proves nothing must not pass, as its exit code does not.
+    let is_doubtful =
+        matches!(compared, ReplayComparison::Diverged { .. }) || compared.is_inconclusive(checked);
+    let (verdict, reason) = match is_doubtful {
+        true => (RunVerdict::Unknown, Some(compared.describe(checked))),
+        false => (checked.verdict, checked.explain_verdict()),
+    };
+
+    let mut details = String::new();
+    if verdict != RunVerdict::Held {
+        details.extend(dir.map(|dir| format!("squall replay {}\n\n", quote_path(dir))));
+        let comparison = comparison_text(plan, checked, compared);
+        let report = report::format_report(data, &comparison, RunNaming::Path);
+        details.push_str(&if is_doubtful { report.body } else { report.into_string() });
+    }
+
+    let seconds = Some(wall_time.as_secs_f64());
+    junit.add(TestCase { seed: plan.seed, test: None, verdict, reason, details, seconds });
+    if let Some(dir) = dir {
+        junit.add_driver_tests(plan, checked, dir, Some(wall_time));
+    }
+    junit.write(&plan.workload, verdict)
 }
 
 /// Prints the report with the text `comparison`, and without the closing line `omitted`.

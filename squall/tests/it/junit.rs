@@ -77,3 +77,35 @@ fn a_finding_has_its_story_and_its_time() {
     let xml = shell.read("out.xml");
     assert!(xml.contains("What happened") && xml.contains("skipped=\"0\" time=\""), "{xml}");
 }
+
+#[test]
+fn a_replay_is_a_test_case() {
+    let shell = Shell::new();
+    shell.run("test echo --time-limit 1 --seed 1").assert_code(0);
+    shell.run("replay --junit out.xml").assert_code(0);
+    let xml = shell.read("out.xml");
+    assert!(xml.contains("tests=\"1\" failures=\"0\" errors=\"0\""), "{xml}");
+    assert!(xml.contains("classname=\"squall.echo\" name=\"seed 0x1\""), "{xml}");
+
+    shell.run("test echo --time-limit 1 --seed 2 --assert ok-count<1").assert_code(1);
+    shell.run("replay --junit out.xml").assert_code(1);
+    let xml = shell.read("out.xml");
+    assert!(xml.contains("<failure type=\"broken\"") && xml.contains("identical run"), "{xml}");
+
+    shell.run("replay missing.json --junit out.xml").assert_code(66);
+    assert!(shell.read("out.xml").contains("<error type=\"unknown\""));
+    shell.run("replay --node n0 --junit out.xml").assert_code(64);
+}
+
+#[test]
+fn a_replay_that_passes_with_another_hash_is_an_error() {
+    let shell = Shell::new();
+    let hash = shell.run("test echo --time-limit 1 --json").verdict()["hash"].clone();
+    let results = shell.read("store/latest/results.json");
+    let results = results.replace(hash.as_str().unwrap(), "0123456789abcdef");
+    fs::write(shell.path("store/latest/results.json"), results).unwrap();
+
+    shell.run("replay --junit out.xml").assert_code(65);
+    let xml = shell.read("out.xml");
+    assert!(xml.contains("<error type=\"unknown\" message=\"different run"), "{xml}");
+}

@@ -1,5 +1,7 @@
 //! Arguments of `squall replay`.
 
+use std::path::PathBuf;
+
 use clap::{ArgGroup, Args};
 
 /// The examples at the end of `--help`.
@@ -77,4 +79,8 @@ pub struct ReplayArgs {
     /// Print machine-readable JSON lines.
     #[arg(long)]
     pub json: bool,
+    /// Write the verdict as JUnit XML, for continuous integration.
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["node", "step", "exec"])]
+    #[arg(hide_short_help = true)]
+    pub(crate) junit: Option<PathBuf>,
 }

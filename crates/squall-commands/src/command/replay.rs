@@ -16,16 +16,21 @@ use super::{CommandPlan, time_of_day, without_real_time};
 use crate::cli::ReplayArgs;
 use crate::replay::{describe_other_build, list_names, missing_secrets_error};
 use crate::start_time::StartTime;
+use crate::test::JunitReport;
 
 /// The time limit for the search around a saved schedule.
 const NEARBY_TIME_MAX: Duration = Duration::from_secs(10);
 
 /// Reports how the run compares with the saved one, and returns the exit code.
-pub(crate) fn replay(saved: &CommandPlan, args: &ReplayArgs) -> Result<u8, Failure> {
+pub(crate) fn replay(
+    saved: &CommandPlan,
+    args: &ReplayArgs,
+    junit: Option<JunitReport>,
+) -> Result<u8, Failure> {
     let flags = [&args.node, &args.exec, &args.bin, &args.cluster, &args.log_syscalls];
     if args.shrink || args.step.is_some() || flags.iter().any(|flag| flag.is_some()) {
         return Err(Failure::usage(
-            "the replay of a --command takes only --start-time, --store and --json",
+            "the replay of a --command takes only --start-time, --store, --json and --junit",
         ));
     }
     let store = Path::new(&args.store);
@@ -87,7 +92,7 @@ pub(crate) fn replay(saved: &CommandPlan, args: &ReplayArgs) -> Result<u8, Failu
     report.changed_inputs = changes.map(|it| [it.own, it.foreign].concat()).unwrap_or_default();
     report.set_run(run, runner);
     (report.verdict, report.conclusion) = (verdict, conclusion);
-    report.save_and_print(store, args.json, None)
+    report.save_and_print(store, args.json, junit)
 }
 
 /// Returns the verdict of a replay, and the last paragraph of its report.

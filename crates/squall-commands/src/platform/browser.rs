@@ -63,7 +63,7 @@ unsupported! {
     observe_servers(&Plan, &Value, Option<u64>) -> (Report, String, ObservationLog);
     reopen_servers(Plan, Option<&Path>, String) -> Box<dyn RunSource>;
     replace_start_time(&mut Plan, &str) -> ();
-    replay_command(&CommandPlan, &ReplayArgs) -> u8;
+    replay_command(&CommandPlan, &ReplayArgs, Option<JunitReport>) -> u8;
     replay_node(&Plan, Option<&Path>, &ReplayArgs) -> u8;
     run_command(&str, &TestArgs, Option<&HuntArgs>, Option<JunitReport>) -> u8;
     run_counter_demo(&DemoArgs) -> u8;

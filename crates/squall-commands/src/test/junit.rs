@@ -18,7 +18,7 @@ use squall_workbench::{CheckedRun, IDLE_FAULT_REMEDY, Observation, RunVerdict};
 use squall_world::Plan;
 
 use super::program::find_starter_script;
-use crate::cli::TestArgs;
+use crate::cli::{ReplayArgs, TestArgs};
 use crate::platform::failed_driver_tests;
 use crate::story;
 
@@ -123,6 +123,13 @@ impl JunitReport {
         let create = |path| Self::create(path, &input_files(args));
         let report = args.junit.as_deref().map(create).transpose()?;
         Ok(report.map(|it| Self { stable_name: (!has_fixed_seeds).then_some(verb), ..it }))
+    }
+
+    /// Like [`JunitReport::from_args`], for `squall replay`. A plan's seed is fixed.
+    pub(crate) fn for_replay(args: &ReplayArgs) -> Result<Option<Self>, Failure> {
+        let named = [&args.run].into_iter().chain(&args.bin).chain(&args.cluster);
+        let inputs = Vec::from_iter(named.map(PathBuf::from).filter(|path| path.is_file()));
+        args.junit.as_deref().map(|path| Self::create(path, &inputs)).transpose()
     }
 
     /// Discards the cases of a sweep that starts again.
