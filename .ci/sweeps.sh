@@ -49,9 +49,9 @@ done
 for name in abd abd-async raft; do
   "$squall" test -w lin-kv --impl "$name" "${faults[@]}" --latency 20 --latency-dist exponential
 done
-"$squall" test -w lin-kv --impl raft "${faults[@]}" --nil-read initial \
+"$squall" test -w lin-kv --impl raft "${faults[@]}" \
   -- --snapshot-entries 8 --wait-ms 900
-"$squall" test -w lin-kv --impl raft --node-count 5 --rate 20 --time-limit 10 --nil-read initial \
+"$squall" test -w lin-kv --impl raft --node-count 5 --rate 20 --time-limit 10 \
   --nemesis partition,kill,pause,disk,drop,dup,reorder --nemesis-interval 1 --seeds 0..200 \
   --store "$scratch/store"
 lossy=(
@@ -67,13 +67,13 @@ for name in mapreduce stream; do
     --seeds 450..500 --store "$scratch/store"
 done
 # Constant membership and leader changes.
-"$squall" test -w lin-kv --impl raft --node-count 5 --rate 100 --time-limit 2 --nil-read initial \
+"$squall" test -w lin-kv --impl raft --node-count 5 --rate 100 --time-limit 2 \
   --nemesis partition,kill,pause,disk,drop,dup,delay,reorder --nemesis-interval 0.3 \
   --seeds 0..1000 --store "$scratch/store" -- --election-ms 150 --shuffle-ms 150 \
   --snapshot-entries 20
 # Constant changes to the store's groups.
 "$squall" test -w lin-kv --impl store --node-count 5 --rate 50 --time-limit 10 \
-  --nil-read initial --nemesis partition,kill,pause,disk --seeds 0..200 \
+  --nemesis partition,kill,pause,disk --seeds 0..200 \
   --store "$scratch/store" -- --shuffle-ms 500
 
 # A seed must give the same hash in different processes and with different thread counts.

@@ -9,7 +9,7 @@ use crate::{Error, print_progress};
 
 /// A short, intense run: three nodes and two seconds of faults, followed by recovery.
 const SOAK: &str = "test -w lin-kv --impl raft --node-count 3 --rate 100 --time-limit 2 \
-    --nemesis partition,kill,pause,disk --nemesis-interval 0.5 --nil-read initial";
+    --nemesis partition,kill,pause,disk --nemesis-interval 0.5";
 
 /// Simulates the given number of seeds and prints the rate in seeds per minute per core.
 ///

@@ -215,3 +215,31 @@ def forward(msg):
     let ended = run(&shell, "hunt echo --bin ./node.py --node-count 2 --runs 2 --no-shrink");
     assert_eq!(ended.assert_stdout_contains("message storm").stderr, "");
 }
+
+#[test]
+fn a_store_that_returns_null_for_every_read_fails_a_test_as_it_does_a_hunt() {
+    let store = "
+values = {}
+@node.on('read')
+def read(msg):
+    node.reply(msg, {'type': 'read_ok', 'value': values.get(LOOKUP)})
+@node.on('write')
+def write(msg):
+    values[msg['key']] = msg['value']
+    node.reply(msg, {'type': 'write_ok'})
+@node.on('cas')
+def cas(msg):
+    if values.get(msg['key']) != msg['from']:
+        raise RPCError(22 if msg['key'] in values else 20, 'no match')
+    values[msg['key']] = msg['to']
+    node.reply(msg, {'type': 'cas_ok'})";
+    let line = "test lin-kv --bin ./node.py --node-count 1 --seed 1 --time-limit 10 --rate 20 \
+                --recovery 0 --no-shrink";
+
+    let forgetful = install_python(&store.replace("LOOKUP", "str(msg['key'])"));
+    run(&forgetful, line).assert_code(1);
+    run(&forgetful, &format!("{line} --nil-read any")).assert_code(0);
+
+    let correct = install_python(&store.replace("LOOKUP", "msg['key']"));
+    run(&correct, line).assert_code(0);
+}

@@ -261,7 +261,7 @@ pub struct TestArgs {
     #[arg(long = "assert", value_name = "EXPR", help_heading = "Checks")]
     pub(crate) asserts: Vec<String>,
     /// How to interpret a read that returns null: initial (nothing has been written yet) or any
-    /// (ignore the read) [default: any with --bin, otherwise initial].
+    /// (ignore the read) [default: initial].
     #[arg(long, value_name = "RULE", help_heading = "Checks")]
     pub(crate) nil_read: Option<String>,
     /// Accept the findings that contain this text, or the kind of observation with this name (see

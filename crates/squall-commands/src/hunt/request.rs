@@ -78,8 +78,8 @@ impl HuntRequest {
         if seeds.is_none() && args.test.shard.is_some() {
             return Err(Failure::usage("--shard needs --runs N, so that the shards can be merged"));
         }
-        let default_nil_read = if args.maelstrom_checks { "any" } else { "initial" };
-        let nil_read = args.test.nil_read.clone().or_else(|| Some(default_nil_read.to_owned()));
+        let maelstrom_nil_read = args.maelstrom_checks.then(|| "any".to_owned());
+        let nil_read = args.test.nil_read.clone().or(maelstrom_nil_read);
         let mut test = TestRequest::from_args(&TestArgs { seeds, nil_read, ..args.test_args() })?;
         test.settings.knobs.checks.maelstrom_checks = args.maelstrom_checks;
         test.settings.fixed = fixed_settings(args, &test).into_iter().collect();

@@ -452,7 +452,6 @@ fn fill_defaults_and_parse(
         }
     }
     hunt.faults = commands.parse(&args.nemesis.take().unwrap_or_default())?;
-    args.nil_read.get_or_insert_with(|| "initial".to_owned());
     let mut settings = parse(&args, nodes, NodeChoice::Program(path))?;
     if args.concurrency.is_none() {
         settings.concurrency *= CLIENTS_MIN.div_ceil(settings.concurrency);

@@ -392,7 +392,6 @@ fn parse_settings_for_nodes(
 ) -> Result<Settings, Failure> {
     let (workload, words) = select_workload(args)?;
     let has_program = matches!(node, NodeChoice::Program(_)) || !mixed.is_empty();
-    let nil_read = args.nil_read.as_deref().unwrap_or(if has_program { "any" } else { "initial" });
     let mut node_args: Vec<String> = words.to_vec();
     node_args.extend(args.args.iter().cloned());
     if let NodeChoice::Program(program) = &node {
@@ -423,7 +422,7 @@ fn parse_settings_for_nodes(
         command_names: Vec::new(),
         fixed: std::iter::empty().collect(),
         availability: parse_availability(args.availability.as_deref())?,
-        nil_read_is_initial: match nil_read {
+        nil_read_is_initial: match args.nil_read.as_deref().unwrap_or("initial") {
             "any" => false,
             "initial" => true,
             other => {
