@@ -155,10 +155,19 @@ pub fn check(history: &History, promise: StoreGuarantee, options: &linear::Optio
         None if found.is_empty() => Verdict::Held,
         None => Verdict::Broken,
     };
-    if verdict == Verdict::Held && promise == StoreGuarantee::Linearizable && problems.is_empty() {
+
+    // A read can show that an unacknowledged write took effect, and a later read can contradict it.
+    // Such a history can be broken, although it has too little in it to pass.
+    let may_be_broken = is_written || reads().any(|(_, value)| !value.is_nil());
+    let needs_search = promise == StoreGuarantee::Linearizable && counts[0] > 0 && may_be_broken;
+    if needs_search && found.is_empty() && problems.is_empty() {
         let options = linear::Options { nil_read: NilRead::Initial, ..options.clone() };
-        return linear::check(&to_register_history(history, options.is_keyed), &options);
+        let searched = linear::check(&to_register_history(history, options.is_keyed), &options);
+        if verdict == Verdict::Held || searched.verdict == Verdict::Broken {
+            return searched;
+        }
     }
+
     let names = ["read-count", "final-read-count"];
     let counts = names.into_iter().zip(counts.map(|count| Value::uint(count as u64)));
     let mut outcome = Outcome::new(verdict, counts);

@@ -97,6 +97,7 @@ fn guarantees_imply_weaker_ones_and_fresh_matches_its_definition() {
 #[test]
 fn each_store_guarantee_allows_exactly_what_it_specifies() {
     let [stale, lost] = ["broken stale-read", "broken forgotten-write"];
+    let untested = "not exercised";
     for (told, verdicts) in [
         ("write 1, read 1, delete nil, read! nil", ["held"; 4]),
         ("write 1, write 2, read 1, read! 2", [stale, stale, "held", "held"]),
@@ -108,6 +109,9 @@ fn each_store_guarantee_allows_exactly_what_it_specifies() {
         ("write 1, info 2, read! 1, read! 2", ["held"; 4]),
         ("write 1, info 2, read 2, read! 1", ["broken not-linearizable", "held", "held", "held"]),
         ("write 1, read 1", ["held", "held", "not exercised", "not exercised"]),
+        // Without an acknowledged write, a history cannot pass, but it can be broken.
+        ("info 1, read 1, read nil", ["broken not-linearizable", untested, untested, untested]),
+        ("info 1, read nil, read 1", [untested; 4]),
     ] {
         let mut lines = Vec::new();
         for (client, action) in told.split(", ").enumerate() {
