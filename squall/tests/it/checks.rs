@@ -662,7 +662,7 @@ fn numbers_compare_by_value_and_type_mismatches_are_noted() {
 /// This applies even if the write is still pending, so that only a read shows that the value
 /// existed.
 #[test]
-fn nil_read_after_a_value_is_noted() {
+fn nil_read_after_a_value_passes_only_with_a_flag() {
     let shell = Shell::new();
     let lines = [
         "0 invoke write 4",
@@ -673,11 +673,53 @@ fn nil_read_after_a_value_is_noted() {
         "0 info write 4",
     ];
     fs::write(shell.path("gone.jsonl"), to_json_events(&lines, None)).unwrap();
-    let ended = shell.run("check gone.jsonl");
-    ended
+    assert_asks_about_nil(&shell.run("check gone.jsonl"));
+    shell
+        .run("check gone.jsonl --nil-read any")
         .assert_code(0)
         .assert_stdout_contains("1 read returned nil although the register had a value");
     shell.run("check gone.jsonl --nil-read initial").assert_code(1);
+}
+
+#[track_caller]
+fn assert_asks_about_nil(ended: &CommandOutput) {
+    let words: Vec<_> = ended.assert_code(65).stderr.split_whitespace().collect();
+    let message = words.join(" ");
+    for part in ["depends on what a read of nil means", "--nil-read initial", "--nil-read any"] {
+        assert!(message.contains(part), "{ended:#?}");
+    }
+}
+
+#[test]
+fn nil_reads_need_a_flag_only_if_they_decide_the_verdict() {
+    let shell = Shell::new();
+    let check = |operations: &[&[&str]], flags: &str| {
+        fs::write(shell.path("nil.jsonl"), to_json_events(&operations.concat(), None)).unwrap();
+        shell.run(&format!("check nil.jsonl {flags}"))
+    };
+
+    let write = ["0 invoke write 4", "0 ok write 4", "0 invoke read null", "0 ok read 4"];
+    let read_nil = ["1 invoke read null", "1 ok read null"];
+    let delete = ["0 invoke write null", "0 ok write null"];
+    let failed_delete = ["0 invoke write null", "0 fail write null"];
+    check(&[&read_nil, &write], "--model register").assert_code(0);
+    check(&[&write, &delete, &read_nil], "--model register").assert_code(0);
+    assert_asks_about_nil(&check(&[&write, &failed_delete, &read_nil], "--model register"));
+
+    let flags = "--model register --independent";
+    let write =
+        ["0 invoke write [1,4]", "0 ok write [1,4]", "0 invoke read [1,null]", "0 ok read [1,4]"];
+    check(&[&write, &["1 invoke read [2,null]", "1 ok read [2,null]"]], flags).assert_code(0);
+    let lost = ["1 invoke read [1,null]", "1 ok read [1,null]"];
+    assert_asks_about_nil(&check(&[&write, &lost], flags));
+
+    // A read of several registers overlaps a write, and sees all or half of it.
+    let flags = "--model multi-register";
+    let begun = [r#"0 invoke write [["x",1],["y",1]]"#, r#"1 invoke read [["x",null],["y",null]]"#];
+    let whole = [r#"1 ok read [["x",1],["y",1]]"#, r#"0 ok write [["x",1],["y",1]]"#];
+    let torn = [r#"1 ok read [["x",1],["y",null]]"#, whole[1]];
+    check(&[&begun, &whole], flags).assert_code(0);
+    assert_asks_about_nil(&check(&[&begun, &torn], flags));
 }
 
 /// The compare-and-set cannot have taken effect, so it must not hide the register's value.

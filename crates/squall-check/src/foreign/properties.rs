@@ -3,6 +3,7 @@
 use squall_history::History;
 
 use super::normalize::{self, ResponseShape};
+use super::settings::CheckSettings;
 use super::summary::{HistorySummary, ValueDetails};
 use super::{arguments, independent};
 use crate::base::anomaly::{CERTAIN_CLASSES, Class};
@@ -46,6 +47,8 @@ pub(crate) struct CheckerProperties {
     pub(crate) display_fields: DisplayFields,
     /// Overrides [`Checker::fits`](super::checker::Checker::fits), given a history's details.
     pub(crate) fits_override: fn(&HistorySummary<'_>, ValueDetails) -> Option<bool>,
+    /// Returns whether the meaning of a nil read may decide the verdict.
+    pub(crate) has_suspicious_nil_reads: fn(&History, &CheckSettings) -> bool,
     /// Rewrites the alternative notations of responses.
     pub(crate) normalize: fn(&mut History),
     /// Pairs values with their keys, given whether the history is known to have keys.
@@ -73,6 +76,7 @@ impl CheckerProperties {
         with_results: None,
         display_fields: &[],
         fits_override: |_, _| None,
+        has_suspicious_nil_reads: |_, _| false,
         normalize: |_| {},
         pair: |_, _| {},
         restore: |_| false,

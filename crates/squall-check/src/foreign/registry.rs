@@ -39,6 +39,7 @@ pub static CHECKERS: &[Checker] = &[
             has_unique_sources: true,
             pair: properties::pair_value_responses,
             fits_override: properties::fits_register,
+            has_suspicious_nil_reads: nil_reads::is_register_suspicious,
             ..CheckerProperties::PLAIN
         },
         data_flow: dependencies::register_data_flow,
@@ -550,6 +551,7 @@ pub static CHECKERS: &[Checker] = &[
             fits_override: |sight, details| {
                 Some(details.reads_names && sight.uses_only(&["read", "write"]))
             },
+            has_suspicious_nil_reads: nil_reads::is_multi_register_suspicious,
             ..CheckerProperties::PLAIN
         },
         data_flow: dependencies::unkeyed_data_flow,

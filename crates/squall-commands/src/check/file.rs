@@ -73,14 +73,13 @@ impl CheckRequest<'_> {
         if self.reuses_processes {
             history.rename_reused_processes();
         }
-        let check_start = crate::test::now();
-        let outcome = run_checker(checker, history, &reading);
-        let check_duration = crate::test::now().saturating_sub(check_start);
+        let (outcome, check_duration) = time_checker(checker, history, &reading);
         let mut outcome = outcome.with_problems(read.problems);
         let (verdict, guessed) = (outcome.verdict, request.inferred_settings(history));
         let keys = check_ambiguity(checker, history, &reading, (verdict, guessed), &file_name)?;
         let marker =
             ignored_fields::ignored_field_note(checker, history, &reading, (&outcome, &file_name))?;
+        request.check_nil_reads(checker, history, &reading, outcome.verdict, &file_name)?;
         suggest_edn_history(&mut outcome, checker, format);
         let initial = checker.infer_initial_value(history, &reading, &outcome);
         let mut notes = verdict_notes(history, &outcome, initial.as_ref());
@@ -127,6 +126,30 @@ impl CheckRequest<'_> {
         })
     }
 
+    /// Checks whether a history passes only because nil reads are ignored by default.
+    ///
+    /// # Errors
+    /// Fails if the user must choose the meaning of nil before the verdict can be trusted.
+    fn check_nil_reads(
+        &self,
+        checker: &Checker,
+        history: &mut History,
+        reading: &CheckSettings,
+        verdict: Verdict,
+        file_name: &str,
+    ) -> Result<(), Failure> {
+        let is_passed_by_default = verdict == Verdict::Held && self.nil_read.is_none();
+        if !is_passed_by_default || !checker.has_suspicious_nil_reads(history, reading) {
+            return Ok(());
+        }
+
+        let reading = CheckSettings { nil_read: NilRead::Initial, ..reading.clone() };
+        match run_checker(checker, history, &reading).verdict {
+            Verdict::Held => Ok(()),
+            other => Err(Failure::data(notes::ambiguous_nil_message(other, file_name))),
+        }
+    }
+
     /// Reads a history, normalizes its function names, and sorts it in the requested order.
     fn load_history(&self, file: &str) -> Result<(&'static Format, jsonl::ParsedHistory), Failure> {
         let (format, mut read) = self.read_history(file)?;
@@ -145,6 +168,17 @@ fn reject_empty_history(read: &jsonl::ParsedHistory, file_name: &str) -> Result<
     }
     let first = read.problems.first().map(ToString::to_string).unwrap_or_default();
     Err(Failure::data(format!("{file_name} contains no events: {first}")))
+}
+
+/// Runs a checker, and returns its outcome and the time that it took.
+fn time_checker(
+    checker: &Checker,
+    history: &mut History,
+    reading: &CheckSettings,
+) -> (Outcome, Duration) {
+    let start = crate::test::now();
+    let outcome = run_checker(checker, history, reading);
+    (outcome, crate::test::now().saturating_sub(start))
 }
 
 fn run_checker(checker: &Checker, history: &mut History, reading: &CheckSettings) -> Outcome {

@@ -146,6 +146,16 @@ pub(super) fn ambiguous_key_message(field: &str, file_name: &str) -> String {
     )
 }
 
+/// Returns the message that asks what a nil read means. `if_initial` is the verdict if it means
+/// that the register is empty.
+pub(super) fn ambiguous_nil_message(if_initial: Verdict, file_name: &str) -> String {
+    let depends = if if_initial == Verdict::Broken { "depends" } else { "may depend" };
+    format!(
+        "{file_name}: the verdict {depends} on what a read of nil means; if the register was \
+         empty, add --nil-read initial; if the result is unknown, as in Knossos, add --nil-read any"
+    )
+}
+
 /// Returns a note that a failing history may involve several objects, whose operations are mixed in
 /// the proof.
 pub(super) fn multiple_objects_note(field: &str) -> String {
