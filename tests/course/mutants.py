@@ -111,9 +111,10 @@ class Course:
                 return "UNDECIDED", f"star {star}: {cause}"
 
             # A later stage may reject the mutant for a reason that does not depend on the load.
+            # A line of type "rules" means that no rule failed, although some may have been skipped.
             if "busy machine" in signs:
                 doubt = f"star {star}: {cause}"
-            elif result["verdict"] != "held":
+            elif result["verdict"] != "held" and result["type"] != "rules":
                 return f"star {star}", f"{result['verdict']}: {cause}"
         return ("UNDECIDED", doubt) if doubt else (label or "SURVIVES", "")
 

@@ -202,7 +202,8 @@ def judge_mistake(course: Course, program: Program, source: str) -> tuple[Outcom
         signs = result.get("signs", [])
         if "busy machine" in signs or REWRITE_ERRORS.search(json.dumps(result)):
             return Outcome.INVALID, json.dumps(result)
-        if result["verdict"] != "held":
+        # A line of type "rules" means that no rule failed, although some may have been skipped.
+        if result["verdict"] != "held" and result["type"] != "rules":
             reason = result.get("rule") or ", ".join(signs)
             return Outcome.REFUSED, f"{'rules' if flags else 'star'}: {reason}"
     return Outcome.ACCEPTED, json.dumps(result)

@@ -14,15 +14,18 @@ fn submit_lesson(shell: &Shell, student: &str, program: Option<&str>) {
     }
 }
 
-/// Runs a command with a quick version of lesson 1, whose only rule is always skipped.
-fn run_with_short_lesson(shell: &Shell, line: &str) -> CommandOutput {
+const SKIPPED_RULE: &str = r#"rule("A rule.", function() skip("Other messages.") end)"#;
+const PASSED_RULE: &str = r#"rule("A rule.", function() end)"#;
+
+/// Runs a command with a quick version of lesson 1, which has these rules.
+fn run_with_short_lesson(shell: &Shell, rules: &str, line: &str) -> CommandOutput {
     let star = "[[star]]\ntitle = 'Echo'\nstarter = 'held'\n\
                 flags = '-n n1 --time-limit 1 --recovery 0 --seed 1'\n";
     let metadata = format!("title = 'Echo'\nminutes = 1\nworkload = 'echo'\n{}", star.repeat(3));
     for (name, text) in [
         ("lesson.md", "# 1. Echo\n"),
         ("lesson.toml", &metadata),
-        ("rules.lua", r#"rule("A rule.", function() skip("Other messages.") end)"#),
+        ("rules.lua", rules),
         ("starter/python/node.py", ""),
         ("solution/python/node.py", ""),
     ] {
@@ -130,31 +133,49 @@ fn a_skipped_rule_shows_in_the_check_the_progress_and_the_grades() {
     let shell = Shell::new();
     let solution = shell.run("learn solution 1 --lang python --anyway").stdout;
     submit_lesson(&shell, ".", Some(&solution));
-    for (line, expected) in [
-        ("learn check 1 --rules", "None of the scripted tests could run"),
-        ("learn check 1", "Skipped the rule \"A rule.\" Other messages."),
-        ("learn", "★✧✧ provisional"),
-        ("learn grade 01-echo --csv grades.csv", "★✧✧  node.py  provisional, skipped: 1 rule"),
+    for (line, code, expected) in [
+        ("learn check 1 --rules", 2, "None of the scripted tests could run"),
+        ("learn check 1", 2, "Skipped the rule \"A rule.\" Other messages."),
+        ("learn check 1 --json", 2, r#""complete":"undecided""#),
+        ("learn check 1 --star 1", 0, "held"),
+        ("learn check 1 --star 2", 2, "provisional"),
+        ("learn", 0, "★✧✧ provisional"),
+        ("learn grade 01-echo --csv grades.csv", 2, "provisional, skipped: 1 rule"),
     ] {
-        run_with_short_lesson(&shell, line).assert_code(0).assert_stdout_contains(expected);
+        run_with_short_lesson(&shell, SKIPPED_RULE, line)
+            .assert_code(code)
+            .assert_stdout_contains(expected);
     }
     assert!(shell.read("grades.csv").trim_end().ends_with(",1 rule,1,2,node.py"));
 }
 
 #[test]
-fn provisional_stars_are_counted_separately() {
+fn a_submission_with_a_skipped_test_is_undecided() {
     let shell = Shell::new();
     let solution = shell.run("learn solution 1 --lang python --anyway").stdout;
     submit_lesson(&shell, "ada", Some(&solution));
 
-    run_with_short_lesson(&shell, "learn grade ada --junit grades.xml")
-        .assert_code(0)
-        .assert_stdout_contains("1 of them provisionally.\n2 stars are provisional");
-    let junit = shell.read("grades.xml");
+    let line = "learn grade ada --seed 7 --csv grades.csv --junit grades.xml";
+
+    run_with_short_lesson(&shell, SKIPPED_RULE, line)
+        .assert_code(2)
+        .assert_stdout_contains("and 1 is undecided (?).\n2 stars are provisional")
+        .assert_stdout_contains("squall learn check --seed 7");
+    let csv = shell.read("grades.csv");
     assert!(
-        junit.contains(r#"failures="0" skipped="1""#) && junit.contains("<skipped "),
-        "{junit}"
+        csv.contains(",3,undecided,not exercised,") && csv.contains("Other messages."),
+        "{csv}"
     );
+    let junit = shell.read("grades.xml");
+    assert!(junit.contains(r#"failures="0" errors="1""#) && junit.contains("<error "), "{junit}");
+
+    run_with_short_lesson(&shell, PASSED_RULE, line).assert_code(0);
+    assert!(shell.read("grades.csv").contains(",3,yes,held,"));
+    assert!(shell.read("grades.xml").contains(r#"failures="0" errors="0""#));
+
+    // A failure outweighs an undecided submission.
+    submit_lesson(&shell, "ben", Some("#!/bin/sh\nexit 1\n"));
+    run_with_short_lesson(&shell, SKIPPED_RULE, "learn grade ada ben").assert_code(1);
 }
 
 #[test]
@@ -174,7 +195,7 @@ fn the_interpreter_of_another_machine_costs_no_stars() {
     let program = format!("#!C:\\Program Files\\Python\\python.exe\r\n{solution}");
     submit_lesson(&shell, "ada", Some(&program));
 
-    run_with_short_lesson(&shell, "learn grade ada").assert_code(0);
+    run_with_short_lesson(&shell, PASSED_RULE, "learn grade ada").assert_code(0);
 }
 
 #[test]

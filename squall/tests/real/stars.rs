@@ -86,11 +86,11 @@ fn a_skipped_invariant_gives_a_provisional_star_after_a_longer_search() {
 
     course.write("lessons/01-echo/invariants.lua", &invariant.replace("ACTION", "skip 'Rename.'"));
     let ended = course.learn("check 1");
-    ended.assert_code(0).assert_stdout_contains("★✧☆ Lesson complete");
+    ended.assert_code(2).assert_stdout_contains("★✧☆ Lesson provisionally complete");
     ended.assert_stdout_contains("Rename.").assert_stdout_contains("searched 10 runs");
 
     course.write("lessons/01-echo/invariants.lua", &invariant.replace("ACTION", "stop_watching()"));
-    course.learn("check 1").assert_stdout_contains("★★☆ Lesson complete");
+    course.learn("check 1").assert_code(0).assert_stdout_contains("★★☆ Lesson complete");
 }
 
 #[test]
@@ -214,7 +214,7 @@ fn a_rule_on_real_threads_is_skipped_if_the_race_detector_cannot_run() {
     let check =
         |cgo| course.learn_with_env("check --rules --json", &[("CGO_ENABLED", cgo), ("CC", "cc")]);
     let without_detector = check("0");
-    without_detector.assert_code(0).assert_stdout_contains(r#""rule":"Threads.""#);
+    without_detector.assert_code(2).assert_stdout_contains(r#""rule":"Threads.""#);
     without_detector.assert_stdout_contains("without Go's race detector");
 
     let with_detector = check("1");
@@ -260,7 +260,7 @@ fn a_power_loss_that_cannot_see_the_syncs_is_reported() {
         "rule('Durable.', function() start {} call('c1', { type = 'write' }) lose_power() end)";
     let course = Course::new(rules).with_program("1", "syncs.py", "run = 'python3 syncs.py'");
     course.write("work/syncs.py", &format!("import mmap\n{}", fixture("syncs.py")));
-    course.learn("check --rules").assert_code(0).assert_stdout_contains("squall cannot see");
+    course.learn("check --rules").assert_code(2).assert_stdout_contains("squall cannot see");
 }
 
 #[test]

@@ -23,7 +23,7 @@ use squall_terminal::stop;
 use squall_workbench::{RunVerdict, SharedLaunchers, shim};
 
 pub(crate) use self::events::{CheckEvent, CheckListener, read_hash};
-pub(crate) use self::skipped::SkippedTests;
+pub(crate) use self::skipped::{Completion, SkippedTests, skipped_test_verdict};
 pub(crate) use self::star::parse_test_args;
 use self::star_tests::StarOutcome;
 pub(crate) use self::start_failure::StartFailure;
@@ -75,8 +75,8 @@ pub(crate) struct Grader<'a> {
 
 impl Grader<'_> {
     /// Tries each star in turn until one fails. Returns 0 if the lesson is complete, and otherwise
-    /// the failed test's exit code. If a watched directory changes, the verdict is discarded,
-    /// because nodes that started later ran a different program.
+    /// the exit code of the failed or skipped test. If a watched directory changes, the verdict is
+    /// discarded, because nodes that started later ran a different program.
     pub(crate) fn grade(&self, is_watched: bool) -> Result<u8, Failure> {
         let subject = self.prepare_subject()?;
         fs::remove_file(rule_story::recording_path()).ok();

@@ -17,7 +17,9 @@ use squall_world::knobs::Engine;
 use super::livelock::write_related_rule;
 use super::stage_notes::format_next_stage;
 use super::summary::summarize;
-use super::{CheckEvent, Grader, SkippedTests, StartFailure, rule_story};
+use super::{
+    CheckEvent, Completion, Grader, SkippedTests, StartFailure, rule_story, skipped_test_verdict,
+};
 use crate::course::sessions;
 use crate::debugging;
 use crate::exceptions::{Exception, find_first_exception};
@@ -33,6 +35,8 @@ const VIEW_ROW: &str = "  view       in a browser:     squall view latest\n";
 const BUSY_SIGN: &str = "busy machine";
 const PROVISIONAL_NOTE: &str = "✧ is a provisional star: some tests did not run, so a check with \
      all of them may still find a bug. The notes marked ! say what to change.";
+const UNDECIDED_NOTE: &str = "You can go on, but a teacher's squall learn grade reports the \
+     lesson as undecided unless the tests of the first two stars all run.";
 const LAST_STAGE_ADVICE: &str = "squall learn, for another project";
 /// Maximum number of findings shown for a star that the program earned anyway.
 pub(super) const FINDINGS_MAX: usize = 3;
@@ -211,10 +215,11 @@ impl Grader<'_> {
         hint.or(violation.hint.as_deref()).or(general.map(|(_, text)| text))
     }
 
-    /// Reports the success of `--rules`, which earns no star.
+    /// Reports that no rule failed under `--rules`, which earns no star.
     pub(super) fn report_rules_held(&self, skipped: &SkippedTests) -> Result<u8, Failure> {
+        let verdict = if skipped.is_empty() { RunVerdict::Held } else { skipped_test_verdict() };
         let text = if self.args.json {
-            let (verdict, skipped) = (RunVerdict::Held.as_str(), skipped.to_json());
+            let (verdict, skipped) = (verdict.as_str(), skipped.to_json());
             json!({ "v": 1, "type": "rules", "verdict": verdict, "skipped": skipped }).to_string()
         } else {
             let (mark, count) = (Painter::stdout().success("✓"), skipped.rules_count);
@@ -225,7 +230,7 @@ impl Grader<'_> {
             };
             format!("  {result} To earn stars, run squall learn check.{}", skipped.format_notes(2))
         };
-        print_stdout(&text).map(|()| 0)
+        print_stdout(&text).map(|()| verdict.exit_code())
     }
 
     pub(super) fn save_stars(&self, earned: &[EarnedStar]) -> Result<(), Failure> {
@@ -248,7 +253,11 @@ impl Grader<'_> {
         if !is_due || self.args.json || !is_interactive(&std::io::stdout()) {
             return Ok(());
         }
-        let note = "Complete, and saved. The third star is optional: Ctrl-C skips it.";
+        let note = if earned.contains(&Some(false)) {
+            "Saved. The third star is optional: Ctrl-C skips it."
+        } else {
+            "Complete, and saved. The third star is optional: Ctrl-C skips it."
+        };
         print_stdout(&format!("       {}", Painter::stdout().success(note)))
     }
 
@@ -270,13 +279,19 @@ impl Grader<'_> {
         let is_debugging = debugging::is_exercise_dir(&self.location.dir);
         self.save_stars(earned)?;
         let is_done = stars >= STARS_TO_PASS;
-        let exit =
-            missed.as_ref().filter(|_| !is_done).map_or(0, |(verdict, _)| verdict.exit_code());
+        let verdict = match &missed {
+            Some((verdict, _)) if !is_done => *verdict,
+            // After two full stars, the third is optional. With `--star`, the chosen one is not.
+            _ if full < STARS_TO_PASS && earned.contains(&Some(false)) => skipped_test_verdict(),
+            _ => RunVerdict::Held,
+        };
+        let exit = verdict.exit_code();
         if self.args.json {
             let name = self.location.lesson.name;
             let line = json!({
                 "v": 1, "type": "lesson", "lesson": name, "stars": stars, "exit": exit,
                 "provisional-stars": stars - full,
+                "complete": Completion::from_stars(stars, full).as_str(),
             });
             return print_stdout(&line.to_string()).map(|()| exit);
         }
@@ -313,13 +328,18 @@ impl Grader<'_> {
             }
         };
         let kind = if is_scratch || lesson.is_stage() { "Stage" } else { lesson.kind_name() };
-        let mut text = format!("\n  {reached} {kind} complete. Next: {next}\n");
+        let is_undecided = Completion::from_stars(stars, full) == Completion::Undecided;
+        let state = if is_undecided { "provisionally complete" } else { "complete" };
+        let mut text = format!("\n  {reached} {kind} {state}. Next: {next}\n");
         if deploys {
             text.push_str("      docker compose up --build --detach\n");
             text.push_str("      squall learn check --containers\n");
         }
         if full < stars {
             write_paragraph(2, PROVISIONAL_NOTE, &mut text);
+        }
+        if is_undecided {
+            write_paragraph(2, UNDECIDED_NOTE, &mut text);
         }
         let label = lesson.label();
         if !lesson.diagnosis().is_empty() {

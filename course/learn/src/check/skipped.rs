@@ -1,12 +1,57 @@
 //! The tests of a star that did not run. Any of them makes the star provisional.
+//!
+//! A provisional star lets the learner go on, but it is not a pass for a script or a teacher.
 
 use serde_json::{Value, json};
 use squall_terminal::out::{escape_for_display, write_paragraph};
+use squall_workbench::RunVerdict;
 
+use crate::progress::STARS_TO_PASS;
 use crate::rules::{SkipCause, SkippedRule};
 
 /// Maximum number of different reasons that are shown for skipped rules. `--json` has them all.
 const REASONS_MAX: usize = 3;
+
+/// Returns the verdict on a program that passed the tests that ran, if a required test was skipped.
+/// The exit codes and reports of `learn check` and `learn grade` all derive from it.
+pub(crate) const fn skipped_test_verdict() -> RunVerdict {
+    RunVerdict::NotExercised
+}
+
+/// Whether a program has been shown to complete its lesson.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Completion {
+    Complete,
+    /// The program has enough stars only if provisional ones count.
+    Undecided,
+    Incomplete,
+}
+
+impl Completion {
+    /// Classifies a result with `stars` stars, of which the first `full` are not provisional.
+    pub(crate) const fn from_stars(stars: u8, full: u8) -> Self {
+        if full >= STARS_TO_PASS {
+            return Self::Complete;
+        }
+        if stars < STARS_TO_PASS {
+            return Self::Incomplete;
+        }
+        match skipped_test_verdict() {
+            RunVerdict::Held => Self::Complete,
+            RunVerdict::NotExercised | RunVerdict::Unknown => Self::Undecided,
+            RunVerdict::NodeError | RunVerdict::Broken => Self::Incomplete,
+        }
+    }
+
+    /// Returns the value of `complete` in CSV and JSON.
+    pub(crate) const fn as_str(self) -> &'static str {
+        match self {
+            Self::Complete => "yes",
+            Self::Undecided => "undecided",
+            Self::Incomplete => "no",
+        }
+    }
+}
 
 #[derive(Debug, Default)]
 pub(crate) struct SkippedTests {

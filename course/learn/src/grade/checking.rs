@@ -17,6 +17,7 @@ use tempfile::TempDir;
 use super::discovery::{Candidate, Submission};
 use super::sources::{copy_submission, restore_interpreter};
 use super::starter::{complete_node, complete_service};
+use crate::check::{Completion, skipped_test_verdict};
 use crate::course::Lesson;
 use crate::from_scratch;
 use crate::location::read_current_lesson;
@@ -41,12 +42,14 @@ pub(super) struct Grade {
     pub(super) full_stars: u8,
     /// The label of the candidate that earned this grade.
     pub(super) file: String,
-    /// The verdict of the first star that was missed, or else `held`, `missing`, `timeout` or
-    /// `error`.
+    /// The verdict of the first star that was missed, or else `held`, `not exercised`, `missing`,
+    /// `timeout` or `error`.
     pub(super) result: String,
     pub(super) reason: String,
     /// The tests of the earned stars that did not run, such as `3 rules, search`.
     pub(super) skipped: String,
+    /// The reason why the first of the skipped tests did not run.
+    pub(super) skip_reason: String,
     pub(super) elapsed: Duration,
 }
 
@@ -55,13 +58,13 @@ impl Grade {
         Self { result: result.to_owned(), reason, ..Self::default() }
     }
 
-    pub(super) const fn is_complete(&self) -> bool {
-        self.stars >= STARS_TO_PASS
+    pub(super) const fn completion(&self) -> Completion {
+        Completion::from_stars(self.stars, self.full_stars)
     }
 
-    /// Returns whether the lesson is complete only if provisional stars count.
-    pub(super) const fn is_provisionally_complete(&self) -> bool {
-        self.is_complete() && self.full_stars < STARS_TO_PASS
+    /// Returns whether there are enough stars for the lesson, counting the provisional ones.
+    const fn has_enough_stars(&self) -> bool {
+        self.stars >= STARS_TO_PASS
     }
 
     pub(super) const fn provisional_stars(&self) -> u8 {
@@ -88,6 +91,12 @@ pub(super) fn grade(submission: &Submission, options: CheckOptions) -> Grade {
         if best.as_ref().is_none_or(|best| best.full_stars < STARS_MAX) && !stop::is_requested() {
             let mut grade = check_with_later_stages(lesson, candidate, options);
             grade.file.clone_from(&candidate.label);
+            if grade.result == RunVerdict::Held.as_str()
+                && grade.completion() != Completion::Complete
+            {
+                skipped_test_verdict().as_str().clone_into(&mut grade.result);
+                grade.reason.clone_from(&grade.skip_reason);
+            }
             best = best.filter(|best| best.rank() >= grade.rank()).or(Some(grade));
         }
     }
@@ -104,14 +113,14 @@ fn check_with_later_stages(lesson: &Lesson, candidate: &Candidate, options: Chec
     };
     let mut grade = check(lesson);
     let current = read_current_lesson(&candidate.place).filter(|it| it.number() > lesson.number());
-    let Some(current) = current.filter(|_| !grade.is_complete()) else { return grade };
+    let Some(current) = current.filter(|_| !grade.has_enough_stars()) else { return grade };
     let later = lesson.number() + 1..=current.number();
     let is_later =
         |stage: &&Lesson| later.contains(&stage.number()) && stage.covers_earlier_stages();
     let kind = current.kind_name().to_lowercase();
     for stage in from_scratch::exercise_stages(lesson).into_iter().filter(is_later).rev() {
         let later = check(stage);
-        if later.is_complete() {
+        if later.has_enough_stars() {
             let reason = format!("completes the later {kind} {} instead", stage.stored_id());
             let result = RunVerdict::Held.as_str().to_owned();
             let full_stars = later.full_stars.min(STARS_TO_PASS);
@@ -180,12 +189,14 @@ fn check_copy(
 
     let earned = &lines[..held];
     let full = earned.iter().take_while(|it| it["skipped"].as_array().is_none_or(Vec::is_empty));
+    let first_skipped = earned.iter().find_map(|star| star["skipped"].get(0));
     Ok(Grade {
         stars: u8::try_from(held).unwrap_or(0),
         full_stars: u8::try_from(full.count()).unwrap_or(0),
         result,
         reason,
         skipped: summarize_skipped(earned),
+        skip_reason: first_skipped.map(|test| text(&test["why"])).unwrap_or_default(),
         ..Grade::default()
     })
 }

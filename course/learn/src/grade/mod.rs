@@ -13,18 +13,20 @@ use squall_commands::test::{parse_seconds_as_ms, parse_seed_flag, random_seed};
 use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{escape_for_display, print_stderr, print_stdout};
 use squall_terminal::stop;
-use squall_workbench::{Job, WorkerPool};
+use squall_workbench::{Job, RunVerdict, WorkerPool};
 
 use self::checking::{CheckOptions, Grade};
 use self::discovery::{Submission, find_submissions};
 use self::report::ReportFiles;
+use crate::check::{Completion, skipped_test_verdict};
 use crate::cli::learn::GradeArgs;
 use crate::course::Lesson;
 
 /// The number of times that a submission without a verdict is checked again.
 const REPEATS_MAX: usize = 2;
 
-/// Grades the submissions, and returns 0 if every one completes its lesson.
+/// Grades the submissions. Returns 0 if every one completes its lesson, 1 if any does not, and
+/// otherwise the exit code of a skipped test.
 pub(crate) fn run(args: &GradeArgs) -> Result<u8, Failure> {
     let lessons =
         args.lesson.iter().map(|name| Lesson::find(name)).collect::<Result<Vec<_>, _>>()?;
@@ -58,9 +60,19 @@ pub(crate) fn run(args: &GradeArgs) -> Result<u8, Failure> {
     let jobs = args.jobs.map_or(cores, usize::from);
     let grades = grade_all(&submissions, CheckOptions { seed, timeout }, jobs)?;
     reports.write(&grades, seed)?;
-    let complete = grades.iter().filter(|(_, grade)| grade.is_complete()).count();
-    print_stdout(&report::format_summary(&grades, submissions.len()))?;
-    Ok(if stop::is_requested() { INTERRUPTED } else { u8::from(complete < submissions.len()) })
+    print_stdout(&report::format_summary(&grades, submissions.len(), &typed_seed))?;
+
+    let complete = report::count_grades(&grades, Completion::Complete);
+    let undecided = report::count_grades(&grades, Completion::Undecided);
+    Ok(if stop::is_requested() {
+        INTERRUPTED
+    } else if complete + undecided < submissions.len() {
+        RunVerdict::Broken.exit_code()
+    } else if undecided > 0 {
+        skipped_test_verdict().exit_code()
+    } else {
+        0
+    })
 }
 
 /// Grades the submissions and prints each grade. Those without a verdict are repeated at the end,

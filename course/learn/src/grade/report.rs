@@ -13,6 +13,7 @@ use squall_terminal::stop;
 
 use super::checking::Grade;
 use super::discovery::Submission;
+use crate::check::{Completion, skipped_test_verdict};
 use crate::cli::learn::GradeArgs;
 use crate::overview::format_earned;
 
@@ -96,7 +97,11 @@ pub(super) fn format_grade(
     label_width: usize,
 ) -> String {
     let paint = Painter::stdout();
-    let mark = if grade.is_complete() { paint.success("✓") } else { paint.failure("✗") };
+    let mark = match grade.completion() {
+        Completion::Complete => paint.success("✓"),
+        Completion::Undecided => paint.warning("?"),
+        Completion::Incomplete => paint.failure("✗"),
+    };
     let student = escape_for_display(&submission.student);
     let label = submission.lesson.map(|it| it.label()).unwrap_or_default();
     let stars = format_earned(grade.stars, grade.full_stars);
@@ -119,12 +124,14 @@ pub(super) fn format_grade(
 }
 
 /// Formats the lines below the table. After an interruption, there are fewer grades than `total`.
-pub(super) fn format_summary(grades: &[Row<'_>], total: usize) -> String {
-    let complete = count_grades(grades, Grade::is_complete);
+pub(super) fn format_summary(grades: &[Row<'_>], total: usize, seed: &str) -> String {
+    let complete = count_grades(grades, Completion::Complete);
+    let undecided = count_grades(grades, Completion::Undecided);
     let mut text = format!("\n{complete} of {total} submissions complete their lesson");
-    match count_grades(grades, Grade::is_provisionally_complete) {
+    match undecided {
         0 => text.push('.'),
-        count => text.push_str(&format!(", {count} of them provisionally.")),
+        1 => text.push_str(", and 1 is undecided (?)."),
+        count => text.push_str(&format!(", and {count} are undecided (?).")),
     }
 
     let stars: usize = grades.iter().map(|(_, it)| usize::from(it.provisional_stars())).sum();
@@ -134,11 +141,20 @@ pub(super) fn format_summary(grades: &[Row<'_>], total: usize) -> String {
             "\n{stars} {subject} provisional (✧), because some tests did not run."
         ));
     }
+    if undecided > 0 {
+        if !cfg!(target_os = "linux") {
+            text.push_str("\nGrade on Linux, where the most tests can run.");
+        }
+        text.push_str(&format!(
+            "\nTo see what would let the tests run, enter the student's directory and run:\n  \
+             squall learn check --seed {seed}"
+        ));
+    }
     text
 }
 
-fn count_grades(grades: &[Row<'_>], is_counted: fn(&Grade) -> bool) -> usize {
-    grades.iter().filter(|(_, grade)| is_counted(grade)).count()
+pub(super) fn count_grades(grades: &[Row<'_>], completion: Completion) -> usize {
+    grades.iter().filter(|(_, grade)| grade.completion() == completion).count()
 }
 
 fn lesson_name(submission: &Submission) -> &'static str {
@@ -153,7 +169,7 @@ fn write_csv(file: &mut Vec<u8>, grades: &[Row<'_>], seed: u64) -> io::Result<()
             escape_spreadsheet_cell(&submission.student).as_str(),
             lesson_name(submission),
             &grade.stars.to_string(),
-            if grade.is_complete() { "yes" } else { "no" },
+            grade.completion().as_str(),
             &grade.result,
             &escape_spreadsheet_cell(&mask(&grade.reason)),
             &format!("{seed:#x}"),
@@ -178,14 +194,10 @@ fn escape_spreadsheet_cell(text: &str) -> String {
 fn write_junit(file: &mut Vec<u8>, grades: &[Row<'_>]) -> io::Result<()> {
     file.write_all(b"<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n")?;
     let tests = grades.len().to_string();
-    let failures = count_grades(grades, |grade| !grade.is_complete()).to_string();
-    let skipped = count_grades(grades, Grade::is_provisionally_complete).to_string();
-    let counts = [
-        ("name", "squall learn"),
-        ("tests", &tests),
-        ("failures", &failures),
-        ("skipped", &skipped),
-    ];
+    let failures = count_grades(grades, Completion::Incomplete).to_string();
+    let errors = count_grades(grades, Completion::Undecided).to_string();
+    let counts =
+        [("name", "squall learn"), ("tests", &tests), ("failures", &failures), ("errors", &errors)];
 
     let mut xml = Writer::new_with_indent(file, ' ', 2);
     xml.create_element("testsuites").write_inner_content(|xml| {
@@ -212,24 +224,29 @@ fn write_test_case(
     ];
 
     let element = xml.create_element("testcase").with_attributes(attributes);
-    if grade.is_complete() && grade.provisional_stars() == 0 {
+    if grade.completion() == Completion::Complete && grade.provisional_stars() == 0 {
         return element.write_empty().map(drop);
     }
     element.write_inner_content(|xml| write_test_outcome(xml, grade)).map(drop)
 }
 
-/// A provisional completion is a skipped test, which JUnit counts neither as passed nor as failed.
+/// An undecided submission is an error, because CI systems pass a report with skipped tests.
 fn write_test_outcome(xml: &mut Writer<&mut Vec<u8>>, grade: &Grade) -> io::Result<()> {
     let provisional = grade.provisional_stars();
     let note =
         format!("skipped: {}; provisional stars: {provisional} of {}", grade.skipped, grade.stars);
 
-    if !grade.is_complete() {
-        let reason = escape_for_display(&mask(&grade.reason)).into_owned();
-        let attributes = [("type", &*grade.result), ("message", &reason)];
-        xml.create_element("failure").with_attributes(attributes).write_empty()?;
-    } else if grade.is_provisionally_complete() {
-        xml.create_element("skipped").with_attribute(("message", &*note)).write_empty()?;
+    let outcome = match grade.completion() {
+        Completion::Complete => None,
+        Completion::Undecided => {
+            Some(("error", skipped_test_verdict().as_str(), &grade.skip_reason))
+        }
+        Completion::Incomplete => Some(("failure", grade.result.as_str(), &grade.reason)),
+    };
+    if let Some((element, kind, reason)) = outcome {
+        let reason = escape_for_display(&mask(reason)).into_owned();
+        let attributes = [("type", kind), ("message", reason.as_str())];
+        xml.create_element(element).with_attributes(attributes).write_empty()?;
     }
 
     if provisional > 0 {

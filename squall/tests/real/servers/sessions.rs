@@ -114,7 +114,7 @@ fn a_search_without_a_verdict_counts_as_skipped() {
 fn in_real_time_the_skipped_search_is_reported_and_remembered() {
     let shell = project_shell("append");
     let ended = learn(&shell, "check s1 --network proxies");
-    ended.assert_code(0).assert_stdout_contains("Skipped the search");
+    ended.assert_code(2).assert_stdout_contains("Skipped the search");
     assert!(shell.read("squall-progress.txt").contains("s1-disk 3 partial\n"));
 }
 

@@ -32,7 +32,8 @@ fn check_rules(run: &str, flags: &str) -> [CommandOutput; 2] {
 
     let [first, second] = [1, 2]
         .map(|star| run_in("my-notes", &format!("learn check --rules --star {star} {flags}")));
-    first.assert_code(0);
+    // In real time, a power loss is only a kill, so its rule counts as skipped.
+    first.assert_code(if flags.contains("proxies") { 2 } else { 0 });
     assert!(shell.path("my-notes/saved-data/notes.json").is_file());
     second.assert_code(1).assert_stdout_contains("asked to exit");
     [first, second]
