@@ -106,7 +106,9 @@ def txn(msg):
     let hunt =
         "hunt txn-rw-register --bin ./node.py --consistency-models read-uncommitted --runs 2";
     let warning = "no read ever returned a written value";
-    run(&program("None"), hunt).assert_stdout_contains(warning).assert_stdout_contains("not tried");
+    let forgetful = program("None");
+    run(&forgetful, hunt).assert_code(2).assert_stdout_contains(warning);
+    run(&forgetful, &format!("{hunt} --accept no-read-data")).assert_code(0);
     assert!(!run(&program("values.get(step[1])"), hunt).stdout.contains(warning));
 }
 

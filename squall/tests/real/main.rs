@@ -76,6 +76,7 @@ mod memory;
 mod metrics;
 mod mistakes;
 mod no_library;
+mod observations;
 mod old_runtimes;
 mod operations;
 mod pipelines;

@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 use squall_terminal::out::{escape_for_display, write_paragraph};
-use squall_workbench::RunVerdict;
+use squall_workbench::{Observation, RunVerdict};
 
 use crate::progress::STARS_TO_PASS;
 use crate::rules::{SkipCause, SkippedRule};
@@ -15,7 +15,7 @@ const REASONS_MAX: usize = 3;
 /// Returns the verdict on a program that passed the tests that ran, if a required test was skipped.
 /// The exit codes and reports of `learn check` and `learn grade` all derive from it.
 pub(crate) const fn skipped_test_verdict() -> RunVerdict {
-    RunVerdict::NotExercised
+    Observation::SkippedLessonTest.best_verdict()
 }
 
 /// Whether a program has been shown to complete its lesson.

@@ -27,6 +27,7 @@ mod large_states;
 mod leaders;
 mod maelstrom_fixes;
 mod minimization;
+mod observations;
 mod plans;
 mod pool;
 mod recovery;

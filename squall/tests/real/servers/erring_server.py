@@ -14,6 +14,7 @@ BEHAVIOR = sys.argv[1]
 ERROR_PAGE = "<!doctype html>\n<html>\n<title>Server Error (500)</title>\n<p>Sorry</p></html>"
 STARTED = time.monotonic()
 posts: set[str] = set()
+first_repeat = threading.Lock()
 
 
 def log_exception(heading: str) -> None:
@@ -43,6 +44,10 @@ def handle(post: str) -> int:
     if BEHAVIOR == "fails-after-restart":
         return 500 if has_restarted else 200
 
+    if BEHAVIOR == "conflicts" and post in posts:
+        return 409
+    if BEHAVIOR in ("hangs", "stalls") and post in posts and first_repeat.acquire(blocking=False):
+        time.sleep(3600 if BEHAVIOR == "hangs" else 5)
     if BEHAVIOR == "fails-on-repeats" and post in posts:
         raise KeyError(post)
     if BEHAVIOR == "fails-in-thread" and post in posts:

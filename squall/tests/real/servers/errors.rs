@@ -5,7 +5,6 @@ use std::fs;
 use crate::shell::{CommandOutput, Shell};
 
 const SERVER: &str = include_str!("erring_server.py");
-const SETTING: &str = "fail_on_errors = true";
 
 /// `statuses` are further lines of the mapping.
 fn forum(behavior: &str, settings: &str, statuses: &str) -> Shell {
@@ -50,7 +49,7 @@ fn place_of(statement: &str) -> String {
 
 #[test]
 fn a_race_that_gives_status_500_is_found_without_a_check() {
-    let shell = forum("races", SETTING, "");
+    let shell = forum("races", "", "");
     let found = hunt(&shell, "--runs 3");
     found.assert_code(1);
     assert_says(&found, "got HTTP 500, and app logged LookupError: duplicate post");
@@ -68,7 +67,7 @@ fn a_race_that_gives_status_500_is_found_without_a_check() {
 
 #[test]
 fn an_error_that_needs_no_race_also_occurs_one_at_a_time() {
-    let ended = test(&forum("fails-on-repeats", SETTING, ""), "--json");
+    let ended = test(&forum("fails-on-repeats", "", ""), "--json");
     let errors = ended.assert_code(1).verdict()["errors"].clone();
     assert_eq!(errors.as_array().unwrap().len(), 1, "{errors}");
     assert_eq!(errors[0]["one_at_a_time"], "same-error");
@@ -77,7 +76,7 @@ fn an_error_that_needs_no_race_also_occurs_one_at_a_time() {
 
 #[test]
 fn the_requests_are_also_repeated_one_at_a_time_in_real_time() {
-    let shell = forum("fails-on-repeats", SETTING, "");
+    let shell = forum("fails-on-repeats", "", "");
     let flags = "--time-limit 0.5 --rate 100 --recovery 0 --json";
     let ended = super::run_cluster_test(&shell, &format!("test.toml {flags}"));
     assert_eq!(ended.assert_code(1).verdict()["errors"][0]["one_at_a_time"], "same-error");
@@ -85,8 +84,8 @@ fn the_requests_are_also_repeated_one_at_a_time_in_real_time() {
 
 #[test]
 #[ignore = "slow: several seconds"]
-fn without_the_setting_an_error_is_a_warning_that_quotes_the_pages_title() {
-    let shell = forum("races-silently", "check = 'true'", "");
+fn a_tolerated_error_is_a_warning_that_quotes_the_pages_title() {
+    let shell = forum("races-silently", "check = 'true'\nfail_on_errors = false", "");
     let ended = test(&shell, "");
     assert_says(ended.assert_code(0), "reply got HTTP 500 Server Error (500)");
     assert_says(&ended, "Apart from the error marked with ! above");
@@ -99,7 +98,7 @@ fn without_the_setting_an_error_is_a_warning_that_quotes_the_pages_title() {
 
 #[test]
 fn only_djangos_error_page_gets_advice_about_django() {
-    let ended = test(&forum("races-silently", SETTING, ""), "");
+    let ended = test(&forum("races-silently", "", ""), "");
     assert_says(&ended, "in the logs. Django prints none with DEBUG = False");
 
     let ended = test(&forum("has-bad-gateway", &format!("{SETTING}\ninit_timeout = '1s'"), ""), "");
@@ -108,7 +107,7 @@ fn only_djangos_error_page_gets_advice_about_django() {
 
 #[test]
 fn an_exception_in_a_thread_counts_although_every_request_succeeds() {
-    let ended = test(&forum("fails-in-thread", SETTING, ""), "");
+    let ended = test(&forum("fails-in-thread", "", ""), "");
     assert_says(ended.assert_code(1), "logged an unhandled exception: ValueError: no address");
 }
 
@@ -117,7 +116,7 @@ fn an_exception_in_a_thread_counts_although_every_request_succeeds() {
 fn handled_exceptions_probes_mapped_statuses_and_a_slow_start_are_not_errors() {
     for (behavior, statuses) in [("correct", ""), ("races", "500 = 'unknown'"), ("starts-late", "")]
     {
-        let ended = test(&forum(behavior, SETTING, statuses), "--json");
+        let ended = test(&forum(behavior, "", statuses), "--json");
         assert_eq!(ended.assert_code(0).verdict()["errors"], serde_json::json!([]), "{behavior}");
     }
 }
@@ -125,13 +124,13 @@ fn handled_exceptions_probes_mapped_statuses_and_a_slow_start_are_not_errors() {
 #[test]
 fn a_status_whose_body_matches_no_case_is_unexpected() {
     let statuses = "500 = { contains = 'busy', error = 'unavailable' }";
-    test(&forum("races", SETTING, statuses), "").assert_code(1);
+    test(&forum("races", "", statuses), "").assert_code(1);
 }
 
 #[test]
 fn errors_after_a_fault_do_not_count() {
     let faults = "faults = [{ do = 'kill', at = '300ms', for = '100ms' }]\ninit_timeout = '2s'";
-    let ended = test(&forum("fails-after-restart", &format!("{SETTING}\n{faults}"), ""), "");
+    let ended = test(&forum("fails-after-restart", faults, ""), "");
     assert_says(ended.assert_code(2), "from app: HTTP 500 Server Error (500)");
     assert_says(&ended, "held the application has no errors before the first fault");
 }
@@ -151,4 +150,38 @@ fn a_check_that_fails_before_the_load_shows_the_applications_exception() {
     ended.assert_code(69);
     assert!(ended.stderr.contains("app logged IndexError"), "{}", ended.stderr);
     assert!(!ended.stderr.contains("real time"), "{}", ended.stderr);
+}
+
+#[test]
+fn an_accepted_error_passes_and_is_listed() {
+    let shell = forum("races", "accept = ['duplicate post']", "");
+    assert_says(test(&shell, "").assert_code(0), "accepted the operation reply got HTTP 500");
+
+    let verdict = hunt(&shell, "--runs 1 --nemesis none --json").assert_code(0).verdict();
+    assert_eq!(verdict["accepted"]["duplicate post"], 1);
+    test(&forum("races", "accept = ['another error']", ""), "").assert_code(1);
+}
+
+#[test]
+fn an_unlisted_status_is_inconclusive_until_the_mapping_gives_its_meaning() {
+    let shell = forum("conflicts", "", "");
+    let remedy = "add 409 = \"refused\" to the table http.reply";
+    assert_says(test(&shell, "").assert_code(2), remedy);
+    assert_says(hunt(&shell, "--runs 1 --nemesis none").assert_code(2), remedy);
+
+    let listed = test(&forum("conflicts", "", "409 = 'refused'"), "--json");
+    let responses = listed.assert_code(0).verdict()["responses"]["reply"].clone();
+    assert!(responses["200"].as_u64() > Some(0) && responses["409"].as_u64() > Some(0));
+
+    let declared = test(&forum("conflicts", "", "409 = 'bug'"), "");
+    assert_says(declared.assert_code(1), "reply got HTTP 409");
+}
+
+#[test]
+fn a_request_that_never_ends_is_a_violation_but_a_slow_one_is_not() {
+    let hung = hunt(&forum("hangs", "", ""), "--runs 1 --nemesis none --no-shrink");
+    assert_says(hung.assert_code(1), "reply got no response within 20 s");
+
+    let slow = hunt(&forum("stalls", "", ""), "--runs 1 --nemesis none");
+    assert_says(slow.assert_code(0), "1 unanswered");
 }

@@ -98,14 +98,21 @@ fn servers_that_write_outside_their_directory_still_start_from_snapshots() {
 }
 
 #[test]
-fn a_check_that_passes_only_minutes_after_the_faults_is_no_finding() {
-    for (code, warns) in [(1, true), (2, false)] {
+fn without_a_fault_a_check_may_pass_late_only_if_the_file_allows_that() {
+    for (code, recovery, expected) in [(1, "", 1), (1, "recovery = '3m'", 0), (2, "", 0)] {
         // The simulation starts at midnight.
         let check = format!("[ ! -s $SQUALL_HISTORY -o $(date -u +%M) -ge 2 ] || exit {code}");
-        let shell = shell_with("none", &format!("check = \"{check}\""));
-        let ended = hunt(&shell, "--runs 1 --nemesis none --rate 2");
-        assert_eq!(ended.assert_code(0).stdout.contains("recovery took more than"), warns);
+        let shell = shell_with("none", &format!("check = \"{check}\"\n{recovery}"));
+        hunt(&shell, "--runs 1 --nemesis none --rate 2 --no-shrink").assert_code(expected);
     }
+}
+
+#[test]
+fn after_a_fault_a_check_that_passes_minutes_later_is_a_warning() {
+    let check = "[ ! -s $SQUALL_HISTORY -o $(date -u +%M) -ge 2 ]";
+    let shell = shell_with("none", &format!("check = \"{check}\""));
+    let ended = hunt(&shell, "--seeds 1..2 --nemesis pause --rate 2");
+    ended.assert_code(0).assert_stdout_contains("recovery took more than");
 }
 
 #[test]

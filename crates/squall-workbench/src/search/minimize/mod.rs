@@ -262,10 +262,12 @@ impl MinimizedPlan {
     /// Builds the result by comparing the minimized plan with the original.
     fn from_plans(
         original: &Plan,
-        plan: Plan,
+        mut plan: Plan,
         operations: OperationCounts,
         (runs, is_minimal): (u32, bool),
     ) -> Self {
+        // The plan must pass after a fix, although it lacks some of the faults.
+        plan.knobs.checks.requested_faults.clear();
         let faults = needed_faults(original, &plan);
         // Edits have no ids, but their order is preserved.
         let mut left = plan.edits.iter().peekable();
