@@ -5,6 +5,7 @@ mod error_pages;
 pub(crate) mod escape;
 pub(crate) mod html;
 pub(crate) mod mapping;
+mod redirects;
 mod reply;
 mod response;
 mod route;
@@ -14,21 +15,27 @@ pub(crate) mod tally;
 
 use http_body_util::{BodyExt, Limited};
 use hyper::client::conn::http1::SendRequest;
-use hyper::header::{HOST, HeaderValue, LOCATION};
+use hyper::header::{HOST, LOCATION};
 use hyper::http::request::Builder;
-use hyper::{Method, Request, Response, Uri};
+use hyper::{Request, Response, Uri};
 use hyper_util::rt::TokioIo;
+use percent_encoding::{AsciiSet, CONTROLS, utf8_percent_encode};
 use serde_json::Value;
 use squall_collections::SortedMap;
 use squall_node::{Refusal, code};
 
+use self::redirects::join;
 use crate::{Target, indeterminate_error, parse_stored_value, refusal, unavailable_error};
 
 /// Maximum size of a response body. A larger one makes the outcome unknown.
 const BODY_BYTES_MAX: usize = 64 << 20;
 
-/// Maximum number of redirects to follow for one request.
+/// Maximum number of redirects that a client other than a browser follows for one request. One more
+/// makes the request fail, or its outcome unknown if it is a write.
 const REDIRECTS_MAX: usize = 5;
+
+/// The characters that browsers escape in the destination of a redirect, besides non-ASCII ones.
+const LOCATION_ESCAPE_SET: &AsciiSet = &CONTROLS.add(b' ').add(b'"').add(b'<').add(b'>').add(b'`');
 
 /// A node's index and one of its ports.
 type Address = (usize, u16);
@@ -60,41 +67,48 @@ impl HttpClient {
     }
 
     /// Sends a request, and repeats it wherever it is redirected, unless `is_mapped` gives the
-    /// redirect's status another meaning.
+    /// redirect's status another meaning, or the redirect may be the result of a write.
     async fn send_following_redirects(
         &mut self,
         mut request: Request<String>,
         is_mapped: &dyn Fn(u16) -> bool,
     ) -> Result<Response<Value>, Refusal> {
+        let is_write = !request.method().is_safe();
         let mut address = self.target.node_address();
         for redirects in 0..=REDIRECTS_MAX {
             self.was_redirected = redirects > 0;
             let response = self.send_once(address, request.clone()).await?;
             let status = response.status().as_u16();
-            // After 302 or 303, the server may already have executed the request.
-            let is_repeatable = matches!(status, 301 | 307 | 308)
-                || matches!(status, 302 | 303) && request.method() == Method::GET;
-            match response.headers().get(LOCATION).filter(|_| is_repeatable && !is_mapped(status)) {
-                Some(location) => {
-                    (address, *request.uri_mut()) = self.resolve_redirect(location, address)?;
+            let is_redirect = matches!(status, 301..=303 | 307 | 308) && !is_mapped(status);
+            let Some(location) = response.headers().get(LOCATION).filter(|_| is_redirect) else {
+                return Ok(response);
+            };
+            let location = String::from_utf8_lossy(location.as_bytes()).into_owned();
+            let location = join(&request.uri().to_string(), &location);
+            let destination = self.resolve_redirect(&location, address);
+
+            // After 301 to 303, the server may have executed the write. The exception is a follower
+            // that names its leader with 301, as in rqlite.
+            if is_write && status <= 303 {
+                let is_other_node = destination.as_ref().is_ok_and(|((node, _), uri)| {
+                    *node != address.0 && uri.path() == request.uri().path()
+                });
+                if status != 301 || !is_other_node {
+                    return Ok(response);
                 }
-                None => return Ok(response),
             }
+            (address, *request.uri_mut()) = destination?;
         }
-        Err(unavailable_error(format!("redirected more than {REDIRECTS_MAX} times")))
+        let error = unavailable_error(format!("redirected more than {REDIRECTS_MAX} times"));
+        Err(doubt_if(is_write, error))
     }
 
     /// Returns the node and the path in a redirect. Anything outside the cluster is refused.
-    fn resolve_redirect(
-        &self,
-        location: &HeaderValue,
-        from: Address,
-    ) -> Result<(Address, Uri), Refusal> {
-        let text = String::from_utf8_lossy(location.as_bytes());
+    fn resolve_redirect(&self, location: &str, from: Address) -> Result<(Address, Uri), Refusal> {
         let refused =
-            |why: &str| unavailable_error(format!("cannot follow a redirect to {text}: {why}"));
-        let absolute =
-            text.strip_prefix("//").map_or(text.to_string(), |it| format!("http://{it}"));
+            |why: &str| unavailable_error(format!("cannot follow a redirect to {location}: {why}"));
+        let scheme = if location.starts_with("//") { "http:" } else { "" };
+        let absolute = format!("{scheme}{}", utf8_percent_encode(location, LOCATION_ESCAPE_SET));
         let uri: Uri = absolute.parse().map_err(|_| refused("it is not a URL"))?;
         let address = match (uri.scheme_str(), uri.host(), uri.port_u16().unwrap_or(80)) {
             (None, None, _) => from,
@@ -142,6 +156,11 @@ impl HttpClient {
         tokio::task::spawn_local(connection);
         Ok(sender)
     }
+}
+
+/// Makes the outcome of an error unknown if the server may have executed an earlier request.
+fn doubt_if(may_have_executed: bool, error: Refusal) -> Refusal {
+    if may_have_executed { indeterminate_error(error.text) } else { error }
 }
 
 /// Reads a path from a node. Returns the body if the status is 200.

@@ -13,7 +13,7 @@ pub(super) struct Reply {
     pub(super) headers: HeaderMap,
     /// The body as JSON, or else as a string.
     pub(super) body: Value,
-    /// Whether the server has executed the request, and this is the page to which it redirected.
+    /// Whether the server may have executed the request, and then redirected to this page.
     pub(super) follows_action: bool,
     page: OnceCell<Page>,
 }

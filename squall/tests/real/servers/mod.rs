@@ -25,6 +25,7 @@ mod files;
 mod findings;
 mod health_checks;
 mod hosted;
+mod http_clients;
 #[cfg(target_os = "linux")]
 mod hunts;
 #[cfg(target_os = "linux")]

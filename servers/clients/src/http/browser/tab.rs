@@ -2,7 +2,7 @@
 
 use std::time::{SystemTime, UNIX_EPOCH};
 
-use hyper::header::{ACCEPT, CONTENT_TYPE, COOKIE, HOST, HeaderValue};
+use hyper::header::{ACCEPT, COOKIE, HOST, HeaderValue};
 use hyper::{Method, Request, Uri};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
@@ -11,11 +11,15 @@ use squall_terminal::secrets::MASK;
 
 use super::{Browsers, Profile};
 use crate::http::error_pages::summarize_page;
+use crate::http::redirects::{continues_with_get, convert_to_get, join, path_of};
 use crate::http::reply::{Reply, Source};
 use crate::http::route::{BuildError, COOKIE_PREFIX, Route, USER, render_path, render_text};
-use crate::http::{Address, HttpClient, REDIRECTS_MAX};
-use crate::{indeterminate_error, refusal, to_plain_text, unavailable_error};
+use crate::http::{Address, HttpClient, doubt_if};
+use crate::{refusal, to_plain_text, unavailable_error};
 
+/// Maximum number of redirects to follow for one request, as in the Fetch standard. One more makes
+/// the request fail, or its outcome unknown if it is a write.
+const REDIRECTS_MAX: usize = 20;
 /// A shorter value is not masked in an error, since it would match ordinary words and numbers.
 const SECRET_BYTES_MIN: usize = 8;
 
@@ -157,12 +161,13 @@ impl<'a> Tab<'a> {
 
         // A visitor who is about to log in is expected to end up at the login page.
         let expects_login = self.is_logging_in && request.method() == Method::GET;
+        let is_write = !request.method().is_safe();
         let mut address = self.address;
         let mut follows_action = false;
         for redirects in 0..=REDIRECTS_MAX {
             self.http.was_redirected = redirects > 0;
             let sent = self.exchange(address, request.clone()).await;
-            let mut reply = sent.map_err(|error| doubt_if(follows_action, error))?;
+            let mut reply = sent.map_err(|error| doubt_if(is_write && redirects > 0, error))?;
             reply.follows_action = follows_action;
             let Some(location) = reply.location() else { return Ok(Visit::Done(reply)) };
             let location = join(&request.uri().to_string(), &location);
@@ -170,8 +175,9 @@ impl<'a> Tab<'a> {
             // The file may declare that a redirect to the login page is this request's success.
             let case = route.and_then(|route| route.find_case(&reply));
             let is_declared = case.is_some_and(|case| case.tests_location());
-            let is_temporary = matches!(reply.status, 302 | 303 | 307);
-            if is_temporary && !is_declared && !expects_login {
+            let becomes_get = continues_with_get(reply.status, request.method());
+            let may_end_at_login = becomes_get || matches!(reply.status, 302 | 303 | 307);
+            if may_end_at_login && !is_declared && !expects_login {
                 let is_login = self.is_login_page(address, &request, &location).await;
                 if is_login.map_err(|error| doubt_if(true, error))? {
                     return Ok(Visit::LoginPage(reply));
@@ -181,17 +187,16 @@ impl<'a> Tab<'a> {
                 return Ok(Visit::Done(reply));
             }
 
-            // After 302 or 303, the server has executed the request, and a browser gets the page.
-            if matches!(reply.status, 302 | 303) && request.method() != Method::GET {
-                follows_action = true;
+            // After 307 or 308, the destination's status is that of the request itself.
+            follows_action |= is_write && matches!(reply.status, 301..=303);
+            if becomes_get {
                 convert_to_get(&mut request);
             }
             let resolved = self.resolve(&location, address, &request);
-            (address, *request.uri_mut()) =
-                resolved.map_err(|error| doubt_if(follows_action, error))?;
+            (address, *request.uri_mut()) = resolved.map_err(|error| doubt_if(is_write, error))?;
         }
         let error = unavailable_error(format!("redirected more than {REDIRECTS_MAX} times"));
-        Err(doubt_if(follows_action, error))
+        Err(doubt_if(is_write, error))
     }
 
     /// Adds the headers of `[browser]`. One without a value, such as a first token, is left out.
@@ -251,7 +256,7 @@ impl<'a> Tab<'a> {
                 Some(rest).filter(|rest| rest.starts_with('/'))
             }
         });
-        self.http.resolve_redirect(&header_value(local.unwrap_or(location))?, from)
+        self.http.resolve_redirect(local.unwrap_or(location), from)
     }
 
     /// Sends one request with its cookies, and keeps the cookies and values of the response.
@@ -338,69 +343,4 @@ fn header_value(text: &str) -> Result<HeaderValue, Refusal> {
 /// Returns a cookie's value as the scripts of a page use it.
 fn decode_cookie(value: &str) -> String {
     percent_decode_str(value.trim_matches('"')).decode_utf8_lossy().into_owned()
-}
-
-fn convert_to_get(request: &mut Request<String>) {
-    *request.method_mut() = Method::GET;
-    request.body_mut().clear();
-    request.headers_mut().remove(CONTENT_TYPE);
-}
-
-/// Makes the outcome of an error unknown if the server may have executed an earlier request.
-fn doubt_if(may_have_executed: bool, error: Refusal) -> Refusal {
-    if may_have_executed { indeterminate_error(error.text) } else { error }
-}
-
-/// Resolves a reference against the path of the page that has it (RFC 3986, section 5.2).
-fn join(base: &str, reference: &str) -> String {
-    let reference = reference.split('#').next().unwrap_or_default();
-    let (relative, query) = reference.split_at(reference.find('?').unwrap_or(reference.len()));
-    if relative.starts_with('/') || relative.contains("://") {
-        return reference.to_owned();
-    }
-
-    let base = base.split('?').next().unwrap_or_default();
-    if relative.is_empty() {
-        return format!("{base}{query}");
-    }
-    let mut segments = Vec::from_iter(base.split('/').skip(1));
-    segments.pop();
-    for segment in relative.split('/') {
-        match segment {
-            "." => {}
-            ".." => segments.truncate(segments.len().saturating_sub(1)),
-            name => segments.push(name),
-        }
-    }
-    if matches!(relative.rsplit('/').next(), Some("." | "..")) {
-        segments.push("");
-    }
-    format!("/{}{query}", segments.join("/"))
-}
-
-/// Returns the path of an absolute URL or path.
-fn path_of(url: &str) -> String {
-    let url =
-        url.strip_prefix("//").map_or_else(|| url.to_owned(), |rest| format!("http://{rest}"));
-    url.parse::<Uri>().map(|uri| uri.path().to_owned()).unwrap_or(url)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn relative_references_are_resolved_as_in_a_browser() {
-        let cases = [
-            ("", "/a/b"),
-            ("?x=../1", "/a/b?x=../1"),
-            ("c#top", "/a/c"),
-            (".", "/a/"),
-            ("../../login?next=http://x/", "/login?next=http://x/"),
-            ("http://localhost/c", "http://localhost/c"),
-        ];
-        for (reference, expected) in cases {
-            assert_eq!(join("/a/b?old=1", reference), expected);
-        }
-    }
 }

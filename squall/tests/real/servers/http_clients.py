@@ -1,0 +1,36 @@
+"""Logs the requests that it receives. Each path exercises one behavior of an HTTP client."""
+
+from __future__ import annotations
+
+import sys
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+
+class Handler(BaseHTTPRequestHandler):
+    def respond(self, status: int, body: str = "{}", location: str = "") -> None:
+        self.send_response(status)
+        self.send_header("Content-Length", str(len(body)))
+        if location:
+            self.send_header("Location", location)
+        self.end_headers()
+        self.wfile.write(body.encode())
+
+    def serve(self) -> None:
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
+        sys.stdout.write(f"{self.command} {self.path} [{body}]\n")
+
+        kind, _, argument = self.path[1:].partition("/")
+        if kind == "redirect":
+            self.respond(int(argument), location=f"../after/{self.command} {argument}#top")
+        elif kind == "loop":
+            self.respond(307, location=self.path)
+        else:
+            self.respond(200)
+
+    do_GET = do_POST = do_PUT = do_DELETE = serve
+
+    def log_message(self, *_: object) -> None:
+        pass
+
+
+ThreadingHTTPServer(("", int(sys.argv[1])), Handler).serve_forever()
