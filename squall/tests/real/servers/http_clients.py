@@ -5,6 +5,8 @@ from __future__ import annotations
 import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
+SOURCE_HEADERS = ("Origin", "Referer", "Sec-Fetch-Site", "Sec-Fetch-Mode")
+
 
 class Handler(BaseHTTPRequestHandler):
     def respond(self, status: int, body: str = "{}", location: str = "") -> None:
@@ -18,6 +20,8 @@ class Handler(BaseHTTPRequestHandler):
     def serve(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
         sys.stdout.write(f"{self.command} {self.path} [{body}]\n")
+        source = " ".join(self.headers.get(name, "-") for name in SOURCE_HEADERS)
+        sys.stdout.write(f"{self.path} from {source}\n")
 
         kind, _, argument = self.path[1:].partition("/")
         if kind == "redirect":

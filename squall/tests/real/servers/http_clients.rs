@@ -82,3 +82,25 @@ fn a_write_in_a_redirect_loop_is_not_recorded_as_refused() {
         assert_unknown(&shell, &format!("redirected more than {limit} times"));
     }
 }
+
+#[test]
+fn a_browser_sends_the_headers_that_csrf_checks_need() {
+    let operations = [
+        operation("form", "ask = 'POST /redirect/303'\npage = '/edit?id=1'\nform = { a = 'b' }"),
+        operation("script", "ask = 'DELETE /script'"),
+        operation("foreign", "ask = 'POST /foreign'\nheaders.Origin = 'http://other.test'"),
+    ];
+    let (shell, ended) = run_with(&operations.concat());
+    ended.assert_code(0);
+
+    let site = "http://localhost:8000";
+    for line in [
+        format!("/edit?id=1 from - {site}/ same-origin navigate"),
+        format!("/redirect/303 from {site} {site}/edit?id=1 same-origin navigate"),
+        format!("/after/POST%20303 from - {site}/edit?id=1 same-origin navigate"),
+        format!("/script from {site} {site}/ same-origin cors"),
+        "/foreign from http://other.test - - -".to_owned(),
+    ] {
+        assert_logged(&shell, &line);
+    }
+}

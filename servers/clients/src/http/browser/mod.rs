@@ -7,6 +7,7 @@
 //!
 //! `tab.rs` sends the requests, and `login.rs` keeps a profile logged in.
 
+mod initiator;
 mod jar;
 mod login;
 mod settings;

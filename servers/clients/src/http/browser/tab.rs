@@ -9,6 +9,7 @@ use serde_json::Value;
 use squall_node::{Refusal, code};
 use squall_terminal::secrets::MASK;
 
+use super::initiator::Initiator;
 use super::{Browsers, Profile};
 use crate::http::error_pages::summarize_page;
 use crate::http::redirects::{continues_with_get, convert_to_get, join, path_of};
@@ -20,6 +21,9 @@ use crate::{refusal, to_plain_text, unavailable_error};
 /// Maximum number of redirects to follow for one request, as in the Fetch standard. One more makes
 /// the request fail, or its outcome unknown if it is a write.
 const REDIRECTS_MAX: usize = 20;
+/// The page from which a request is sent, unless its route names one.
+const HOME_PAGE: &str = "/";
+const DEFAULT_PORT: u16 = 80;
 /// A shorter value is not masked in an error, since it would match ordinary words and numbers.
 const SECRET_BYTES_MIN: usize = 8;
 
@@ -75,6 +79,7 @@ impl<'a> Tab<'a> {
     /// Loads a route's page if it has one, and sends its request.
     pub(super) async fn submit(&mut self, route: &Route, fields: &Value) -> Result<Visit, Refusal> {
         let mut hidden = Vec::new();
+        let mut current_page = HOME_PAGE.to_owned();
         if let Some(page) = &route.page {
             let values = self.add_values(fields);
             let page = render_path(page, &values).map_err(|error| self.refuse(route, error))?;
@@ -82,7 +87,7 @@ impl<'a> Tab<'a> {
             let request =
                 request.map_err(|error| self.refuse(route, BuildError::Invalid(error)))?;
 
-            let visit = self.navigate(request, &values, None).await;
+            let visit = self.navigate(HOME_PAGE, request, &values, None).await;
             let reply = match visit.map_err(|error| unavailable_error(error.text))? {
                 Visit::Done(reply) if reply.status < 300 => reply,
                 Visit::LoginPage(reply) => return Ok(Visit::NoPage { reply, is_login_page: true }),
@@ -96,11 +101,12 @@ impl<'a> Tab<'a> {
             if let Some(html) = reply.page() {
                 hidden = html.hidden_fields(&is_target, &route.field_names());
             }
+            current_page = page;
         }
 
         let values = self.add_values(fields);
         let request = route.build(&values, &hidden).map_err(|error| self.refuse(route, error))?;
-        self.navigate(request, &values, Some(route)).await
+        self.navigate(&current_page, request, &values, Some(route)).await
     }
 
     /// Returns a request's fields, and the values of all other placeholders that have one.
@@ -150,14 +156,17 @@ impl<'a> Tab<'a> {
         refusal(code, format!("no response has provided {{{name}}}"))
     }
 
-    /// Sends a request, and follows its redirects unless `route` gives their status a meaning.
+    /// Sends a request from `page`, and follows its redirects unless `route` gives their status a
+    /// meaning.
     async fn navigate(
         &mut self,
+        page: &str,
         mut request: Request<String>,
         values: &Value,
         route: Option<&Route>,
     ) -> Result<Visit, Refusal> {
         self.add_common_headers(&mut request, values)?;
+        let initiator = Initiator::new(page, &request);
 
         // A visitor who is about to log in is expected to end up at the login page.
         let expects_login = self.is_logging_in && request.method() == Method::GET;
@@ -166,7 +175,10 @@ impl<'a> Tab<'a> {
         let mut follows_action = false;
         for redirects in 0..=REDIRECTS_MAX {
             self.http.was_redirected = redirects > 0;
-            let sent = self.exchange(address, request.clone()).await;
+            // A redirect can change the method and the host, on which these headers depend.
+            let mut complete = request.clone();
+            initiator.add_headers(&mut complete, &host_of(&request, address))?;
+            let sent = self.exchange(address, complete).await;
             let mut reply = sent.map_err(|error| doubt_if(is_write && redirects > 0, error))?;
             reply.follows_action = follows_action;
             let Some(location) = reply.location() else { return Ok(Visit::Done(reply)) };
@@ -250,6 +262,8 @@ impl<'a> Tab<'a> {
         let host = host_of(request, from);
         let local = ["http://", "//"].iter().find_map(|scheme| {
             let rest = location.strip_prefix(scheme)?.strip_prefix(&host)?;
+            let explicit_port = rest.strip_prefix(":80").filter(|_| from.1 == DEFAULT_PORT);
+            let rest = explicit_port.unwrap_or(rest);
             if rest.is_empty() {
                 Some("/")
             } else {
@@ -331,11 +345,13 @@ impl<'a> Tab<'a> {
 fn host_of(request: &Request<String>, (_, port): Address) -> String {
     match request.headers().get(HOST) {
         Some(host) => String::from_utf8_lossy(host.as_bytes()).into_owned(),
+        // Like an origin, the header omits the scheme's default port.
+        None if port == DEFAULT_PORT => "localhost".to_owned(),
         None => format!("localhost:{port}"),
     }
 }
 
-fn header_value(text: &str) -> Result<HeaderValue, Refusal> {
+pub(super) fn header_value(text: &str) -> Result<HeaderValue, Refusal> {
     let value = HeaderValue::from_bytes(text.as_bytes());
     value.map_err(|error| refusal(code::MALFORMED_REQUEST, error))
 }
