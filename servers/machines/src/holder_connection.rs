@@ -14,7 +14,7 @@ use tokio::net::UnixStream;
 use tokio::net::unix::{OwnedReadHalf, OwnedWriteHalf};
 use tokio::sync::mpsc::{self, Receiver, Sender, UnboundedSender};
 use tokio::sync::oneshot;
-use tokio::task::spawn_local;
+use tokio::task::{spawn_local, yield_now};
 
 use crate::Exit;
 use crate::protocol::{CHUNK_BYTES, ControlMessage, Frame, Status};
@@ -24,6 +24,8 @@ use crate::switch::Switch;
 const QUEUE_MAX: usize = 4_096;
 /// Maximum number of chunks that wait for a client to read them. Beyond that, the stream is closed.
 const BACKLOG_MAX: usize = 4_096;
+/// With more chunks than this in a stream's backlog, clients get a turn before the next frame.
+const YIELD_BACKLOG: usize = 16;
 
 type CallResult = Result<serde_json::Value, Status>;
 
@@ -83,9 +85,10 @@ impl HolderConnection {
             match Frame::decode(&body)? {
                 Frame::Packet(packet) => switch.route(node, packet),
                 Frame::Data(id, data) => {
-                    let mut streams = self.streams.borrow_mut();
-                    if streams.get(&id).is_some_and(|stream| stream.try_send(data).is_err()) {
-                        streams.remove(&id);
+                    // Frames can arrive faster than a client reads them. Endless responses would
+                    // then fill their backlogs long before they reach the client's limits.
+                    if self.enqueue_chunk(id, data) > YIELD_BACKLOG {
+                        yield_now().await;
                     }
                 }
                 Frame::Control(ControlMessage::Close { id }) => {
@@ -100,6 +103,17 @@ impl HolderConnection {
                 Frame::Control(_) => {}
             }
         }
+    }
+
+    /// Adds a chunk to a stream's backlog, and returns the backlog's length, or 0 if it is closed.
+    fn enqueue_chunk(&self, id: u32, chunk: Vec<u8>) -> usize {
+        let mut streams = self.streams.borrow_mut();
+        let Some(stream) = streams.get(&id) else { return 0 };
+        if stream.try_send(chunk).is_ok() {
+            return BACKLOG_MAX - stream.capacity();
+        }
+        streams.remove(&id);
+        0
     }
 
     pub(crate) async fn send(&self, control: ControlMessage) {
