@@ -18,6 +18,7 @@ mod beanstalkd;
 mod chat_websocket;
 mod etcd;
 mod http;
+mod limits;
 mod nats;
 mod postgres;
 mod redis;

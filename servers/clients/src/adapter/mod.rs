@@ -84,6 +84,13 @@ impl Adapter {
             ) {
                 return "the adapter exited".to_owned();
             }
+            if line.len() as u64 == LINE_BYTES_MAX && !line.ends_with(b"\n") {
+                let limit = LINE_BYTES_MAX >> 20;
+                return format!(
+                    "the adapter printed a line that exceeds squall's limit of {limit} MiB"
+                );
+            }
+
             let message: Value = serde_json::from_slice(&line).unwrap_or_default();
             match message["body"]["in_reply_to"].as_u64() {
                 Some(id) => {

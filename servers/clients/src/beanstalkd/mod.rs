@@ -6,8 +6,9 @@
 use serde_json::{Value, json};
 use squall_machines::Stream;
 use squall_node::{Refusal, code};
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncWriteExt, BufReader};
 
+use crate::limits::{read_bytes, read_line};
 use crate::{
     Capabilities, Client, Pending, Protocol, SendOutcome, Session, Target, indeterminate_error,
     parse_stored_value, refusal, request_type, to_owned_names, unavailable_error,
@@ -25,8 +26,6 @@ pub(crate) static BEANSTALKD: Client = Client {
 /// The time to run of every job, in seconds. It must never expire, because beanstalkd lets any
 /// client delete a job that is no longer reserved.
 const TIME_TO_RUN: u64 = 86_400;
-/// Maximum size of a response line or a job. A larger one makes the outcome unknown.
-const RESPONSE_BYTES_MAX: u64 = 1 << 20;
 
 struct BeanstalkdProtocol;
 
@@ -57,26 +56,17 @@ impl BeanstalkdSession {
             None => BufReader::new(self.target.connect(self.target.node_address()).await?),
         };
         stream.write_all(format!("{command}\r\n").as_bytes()).await.map_err(indeterminate_error)?;
-        let (mut line, mut job) = (String::new(), Vec::new());
-        (&mut stream)
-            .take(RESPONSE_BYTES_MAX)
-            .read_line(&mut line)
-            .await
-            .map_err(indeterminate_error)?;
-        if !line.ends_with('\n') {
-            return Err(indeterminate_error("the connection was closed"));
-        }
+
+        let line = read_line(&mut stream).await?;
         let words: Vec<_> = line.split_whitespace().map(str::to_owned).collect();
-        if let ["RESERVED", _, size] = line.split_whitespace().collect::<Vec<_>>()[..] {
-            let size =
-                size.parse::<u64>().map_err(indeterminate_error)?.min(RESPONSE_BYTES_MAX) + 2;
-            if (&mut stream).take(size).read_to_end(&mut job).await.map_err(indeterminate_error)?
-                as u64
-                != size
-            {
-                return Err(indeterminate_error("the connection was closed"));
+        let job = match &words[..] {
+            [status, _, size] if status == "RESERVED" => {
+                // A line ending follows the job.
+                let size = size.parse::<usize>().map_err(indeterminate_error)?;
+                read_bytes(&mut stream, size.saturating_add(2)).await?
             }
-        }
+            _ => Vec::new(),
+        };
         (self.idle_connection, self.reserved) = (Some(stream), reserved);
         Ok((words, parse_stored_value(&job)))
     }

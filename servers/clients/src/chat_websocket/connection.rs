@@ -5,14 +5,19 @@ use serde_json::{Value, json};
 use squall_machines::Stream;
 use squall_node::Refusal;
 use tokio_tungstenite::WebSocketStream;
-use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
 use tokio_tungstenite::tungstenite::http::HeaderValue;
+use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
+use tokio_tungstenite::tungstenite::{Error, Message};
 
+use crate::limits::too_large_error;
 use crate::{Target, parse_stored_value, request_type, to_plain_text, unavailable_error};
 
 /// The token with which every client claims its name, so that it can reconnect.
 const TOKEN: &str = "squall-test";
+/// Maximum size of a message. A larger one fails the request. It is lower than the limit of other
+/// responses, because tungstenite's buffers are outside their shared budget.
+const MESSAGE_BYTES_MAX: usize = 16 << 20;
 
 /// An open connection. Frames are read, and pings answered, only while a request is in progress.
 ///
@@ -33,7 +38,11 @@ impl Connection {
             .headers_mut()
             .insert("sec-websocket-key", HeaderValue::from_static("c3F1YWxsIHRlc3Qga2V5IQ=="));
         let stream = target.connect((node, port)).await?;
-        let opened = tokio_tungstenite::client_async(request, stream).await;
+        let config = WebSocketConfig::default()
+            .max_message_size(Some(MESSAGE_BYTES_MAX))
+            .max_frame_size(Some(MESSAGE_BYTES_MAX));
+        let opened =
+            tokio_tungstenite::client_async_with_config(request, stream, Some(config)).await;
         let (socket, _) =
             opened.map_err(|error| unavailable_error(format!("no WebSocket at /ws: {error}")))?;
         Ok(Self { socket, user: None })
@@ -46,7 +55,11 @@ impl Connection {
     /// Waits for the next frame. An `error` frame is returned as an error.
     pub(super) async fn receive(&mut self) -> Result<Value, Refusal> {
         loop {
-            let frame = match self.socket.next().await.transpose().map_err(unavailable_error)? {
+            let message = self.socket.next().await.transpose().map_err(|error| match error {
+                Error::Capacity(_) => unavailable_error(too_large_error(MESSAGE_BYTES_MAX).text),
+                other => unavailable_error(other),
+            })?;
+            let frame = match message {
                 Some(Message::Text(text)) => parse_stored_value(text.as_bytes()),
                 Some(Message::Close(_)) | None => {
                     return Err(unavailable_error("the server closed the connection"));

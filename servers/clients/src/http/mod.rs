@@ -13,7 +13,8 @@ mod selector;
 mod session;
 pub(crate) mod tally;
 
-use http_body_util::{BodyExt, Limited};
+use http_body_util::BodyExt;
+use hyper::body::Incoming;
 use hyper::client::conn::http1::SendRequest;
 use hyper::header::{HOST, LOCATION};
 use hyper::http::request::Builder;
@@ -25,10 +26,8 @@ use squall_collections::SortedMap;
 use squall_node::{Refusal, code};
 
 use self::redirects::join;
+use crate::limits::Reservation;
 use crate::{Target, indeterminate_error, parse_stored_value, refusal, unavailable_error};
-
-/// Maximum size of a response body. A larger one makes the outcome unknown.
-const BODY_BYTES_MAX: usize = 64 << 20;
 
 /// Maximum number of redirects that a client other than a browser follows for one request. One more
 /// makes the request fail, or its outcome unknown if it is a write.
@@ -132,11 +131,7 @@ impl HttpClient {
         let mut sender = self.take_or_connect(address).await?;
         let (head, body) =
             sender.send_request(request).await.map_err(indeterminate_error)?.into_parts();
-        let body = Limited::new(body, BODY_BYTES_MAX)
-            .collect()
-            .await
-            .map_err(indeterminate_error)?
-            .to_bytes();
+        let body = read_body(body).await?;
         self.idle.insert(address, sender);
         self.last_status = Some((head.status.as_u16(), path));
         Ok(Response::from_parts(head, parse_stored_value(&body)))
@@ -156,6 +151,20 @@ impl HttpClient {
         tokio::task::spawn_local(connection);
         Ok(sender)
     }
+}
+
+/// Reads a body within the limits. hyper itself limits the head, to 100 headers and 408 KiB.
+async fn read_body(mut body: Incoming) -> Result<Vec<u8>, Refusal> {
+    let mut bytes = Vec::new();
+    let mut reservation = Reservation::default();
+    while let Some(frame) = body.frame().await {
+        let frame = frame.map_err(indeterminate_error)?;
+        if let Some(data) = frame.data_ref() {
+            reservation.resize(bytes.len() + data.len())?;
+            bytes.extend_from_slice(data);
+        }
+    }
+    Ok(bytes)
 }
 
 /// Makes the outcome of an error unknown if the server may have executed an earlier request.

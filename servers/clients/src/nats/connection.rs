@@ -3,12 +3,10 @@
 use serde_json::Value;
 use squall_machines::Stream;
 use squall_node::Refusal;
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
+use tokio::io::{AsyncWriteExt, BufReader};
 
+use crate::limits::{read_bytes, read_line};
 use crate::{indeterminate_error, parse_stored_value, unavailable_error};
-
-/// Maximum size of a line or a message. A larger one makes the outcome unknown.
-const MESSAGE_BYTES_MAX: u64 = 64 << 20;
 
 pub(super) struct Connection {
     stream: BufReader<Stream>,
@@ -47,15 +45,8 @@ impl Connection {
             let line = self.read_line().await?;
             let words: Vec<_> = line.split_whitespace().collect();
             let [operation @ ("MSG" | "HMSG"), to, .., size] = words[..] else { continue };
-            let (size, mut body) = (
-                size.parse::<u64>().map_err(indeterminate_error)?.min(MESSAGE_BYTES_MAX),
-                Vec::new(),
-            );
-            (&mut self.stream)
-                .take(size)
-                .read_to_end(&mut body)
-                .await
-                .map_err(indeterminate_error)?;
+            let size = size.parse::<usize>().map_err(indeterminate_error)?;
+            let body = read_bytes(&mut self.stream, size).await?;
             match operation {
                 _ if to != reply_to => {}
                 // The only response with headers is the status "no responders". The request may
@@ -74,15 +65,8 @@ impl Connection {
 
     /// Returns the next line, after answering it if it is a `PING`.
     async fn read_line(&mut self) -> Result<String, Refusal> {
-        let mut line = String::new();
-        (&mut self.stream)
-            .take(MESSAGE_BYTES_MAX)
-            .read_line(&mut line)
-            .await
-            .map_err(indeterminate_error)?;
-        if !line.ends_with('\n') {
-            return Err(indeterminate_error("the connection was closed"));
-        } else if line.starts_with("-ERR") {
+        let line = read_line(&mut self.stream).await?;
+        if line.starts_with("-ERR") {
             return Err(indeterminate_error(line));
         } else if line.starts_with("PING") {
             self.write("PONG\r\n").await?;

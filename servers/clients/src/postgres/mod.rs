@@ -2,6 +2,10 @@
 //! alone decides what concurrent transactions see.
 
 mod bank;
+mod stream;
+
+use std::cell::Cell;
+use std::rc::Rc;
 
 use serde_json::{Value, json};
 use squall_config::{Entry, Error};
@@ -10,6 +14,7 @@ use squall_terminal::suggestions::unknown_name_message as unknown_name;
 use tokio_postgres::error::SqlState;
 use tokio_postgres::{Config, NoTls, SimpleQueryMessage};
 
+use self::stream::LimitedStream;
 use crate::{
     Client, Pending, Protocol, SendOutcome, Session, Target, indeterminate_error,
     parse_stored_value, refusal, run_key_prefix, to_plain_text, unavailable_error,
@@ -55,7 +60,12 @@ impl Protocol for PostgresProtocol {
     }
 
     fn new_session(&self, target: Target) -> Box<dyn Session> {
-        Box::new(Connection { postgres: self.clone(), target, idle_client: None })
+        Box::new(Connection {
+            postgres: self.clone(),
+            target,
+            idle_client: None,
+            limit_error: Rc::default(),
+        })
     }
 }
 
@@ -64,6 +74,8 @@ struct Connection {
     target: Target,
     /// A connection that is not in a transaction.
     idle_client: Option<tokio_postgres::Client>,
+    /// The cause of the next error, if a response has exceeded a limit.
+    limit_error: Rc<Cell<Option<Refusal>>>,
 }
 
 fn describe_error(error: &tokio_postgres::Error) -> String {
@@ -103,6 +115,7 @@ impl Connection {
             return Ok(client);
         }
         let stream = self.target.connect(self.target.node_address()).await?;
+        let stream = LimitedStream::new(stream, Rc::clone(&self.limit_error));
         let opened = self.postgres.config.connect_raw(stream, NoTls).await;
         let (client, connection) =
             opened.map_err(|error| unavailable_error(describe_error(&error)))?;
@@ -158,11 +171,22 @@ impl Connection {
         committed.map_err(|error| classify_error(&error, indeterminate_error))?;
         Ok(SendOutcome::Done(fields))
     }
+
+    /// Names the limit that has closed the connection, if one has. The outcome stays the same.
+    fn explain(&self, error: Refusal) -> Refusal {
+        match self.limit_error.take() {
+            Some(cause) => refusal(error.code, cause.text),
+            None => error,
+        }
+    }
 }
 
 impl Session for Connection {
     fn send<'s>(&'s mut self, request: &'s Value) -> Pending<'s, SendOutcome> {
-        Box::pin(self.run_transaction(request))
+        Box::pin(async {
+            let result = self.run_transaction(request).await;
+            result.map_err(|error| self.explain(error))
+        })
     }
 
     /// Creates the table. A standby gets it from its primary.
@@ -181,8 +205,9 @@ impl Session for Connection {
 
     fn is_leader(&mut self) -> Pending<'_, bool> {
         Box::pin(async {
-            let client = self.connect().await?;
-            let is_standby = query(&client, "SELECT pg_is_in_recovery()").await?;
+            let client = self.connect().await.map_err(|error| self.explain(error))?;
+            let is_standby = query(&client, "SELECT pg_is_in_recovery()").await;
+            let is_standby = is_standby.map_err(|error| self.explain(error))?;
             self.idle_client = Some(client);
             Ok(is_standby.as_deref() != Some("t"))
         })

@@ -13,10 +13,8 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, spawn_local};
 
+use crate::limits::Reservation;
 use crate::{Pending, indeterminate_error, unavailable_error};
-
-/// Maximum size of a reply. A larger one closes the connection.
-const REPLY_BYTES_MAX: usize = 64 << 20;
 
 /// The errors with which Redis refuses a command before executing it.
 const DEFINITE_ERRORS: &[&str] = &[
@@ -34,8 +32,9 @@ const DEFINITE_ERRORS: &[&str] = &[
     "TRYAGAIN",
 ];
 
+type ReplySender = oneshot::Sender<Result<OwnedFrame, Refusal>>;
 /// The commands that await their replies, in order, or `None` once the connection has closed.
-type PendingReplies = Rc<RefCell<Option<VecDeque<oneshot::Sender<OwnedFrame>>>>>;
+type PendingReplies = Rc<RefCell<Option<VecDeque<ReplySender>>>>;
 
 pub(super) struct Connection {
     writer: WriteHalf<Stream>,
@@ -89,7 +88,7 @@ impl Connection {
             self.pending.take();
         }
         Box::pin(async {
-            reply.await.map_err(|_| indeterminate_error("the connection was closed"))
+            reply.await.map_err(|_| indeterminate_error("the connection was closed"))?
         })
     }
 
@@ -107,17 +106,25 @@ impl Drop for Connection {
     }
 }
 
+/// Dispatches replies until the connection closes, or one of them is invalid or too large.
 async fn read_replies(mut reader: ReadHalf<Stream>, waiting: &PendingReplies) -> Option<()> {
+    let next_waiting = || waiting.borrow_mut().as_mut()?.pop_front();
     let mut buffer = Vec::new();
-    while buffer.len() < REPLY_BYTES_MAX {
+    let mut reservation = Reservation::default();
+    loop {
         while let Some((frame, used)) = decode::decode(&buffer).ok()? {
             buffer.drain(..used);
-            waiting.borrow_mut().as_mut()?.pop_front()?.send(frame).ok();
+            next_waiting()?.send(Ok(frame)).ok();
+        }
+
+        // The remaining bytes are the start of one reply.
+        if let Err(error) = reservation.resize(buffer.len()) {
+            next_waiting()?.send(Err(error)).ok();
+            return None;
         }
         buffer.reserve(64 << 10);
         reader.read_buf(&mut buffer).await.ok().filter(|count| *count > 0)?;
     }
-    None
 }
 
 pub(super) fn frame_to_value(frame: OwnedFrame) -> Result<Value, Refusal> {

@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import contextlib
+import itertools
 import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 SOURCE_HEADERS = ("Origin", "Referer", "Sec-Fetch-Site", "Sec-Fetch-Mode")
+exports = itertools.count()
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -16,6 +19,13 @@ class Handler(BaseHTTPRequestHandler):
             self.send_header("Location", location)
         self.end_headers()
         self.wfile.write(body.encode())
+
+    def respond_endlessly(self) -> None:
+        self.send_response(200)
+        self.end_headers()
+        with contextlib.suppress(OSError):
+            while True:
+                self.wfile.write(b" " * (1 << 20))
 
     def serve(self) -> None:
         body = self.rfile.read(int(self.headers.get("Content-Length", 0))).decode()
@@ -28,6 +38,8 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(int(argument), location=f"../after/{self.command} {argument}#top")
         elif kind == "loop":
             self.respond(307, location=self.path)
+        elif kind == "export" and next(exports) == 5:
+            self.respond_endlessly()
         else:
             self.respond(200)
 
