@@ -19,6 +19,7 @@ mod chat_websocket;
 mod etcd;
 mod http;
 mod limits;
+mod long_integers;
 mod nats;
 mod postgres;
 mod redis;

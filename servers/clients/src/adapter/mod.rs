@@ -11,6 +11,7 @@ use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader, ReadHal
 use tokio::sync::{mpsc, oneshot};
 use tokio::task::spawn_local;
 
+use crate::long_integers::LongIntegers;
 use crate::{
     Capabilities, Pending, SendOutcome, Session, indeterminate_error, refusal, request_type,
     to_plain_text, unavailable_error,
@@ -32,6 +33,7 @@ pub struct Adapter {
     pending: RefCell<SortedMap<u64, oneshot::Sender<Value>>>,
     /// The reason why the adapter is unusable.
     failure: RefCell<Option<String>>,
+    long_integers: LongIntegers,
 }
 
 impl Adapter {
@@ -51,9 +53,15 @@ impl Adapter {
     ) -> Rc<Self> {
         let (reader, mut writer) = tokio::io::split(stream);
         let (request_tx, mut outbox) = mpsc::channel::<String>(QUEUE_MAX);
-        let (last_id, pending, failure) = Default::default();
-        let adapter =
-            Rc::new(Self { node: node.to_owned(), request_tx, last_id, pending, failure });
+        let (last_id, pending, failure, long_integers) = Default::default();
+        let adapter = Rc::new(Self {
+            node: node.to_owned(),
+            request_tx,
+            last_id,
+            pending,
+            failure,
+            long_integers,
+        });
         spawn_local(async move {
             while let Some(line) = outbox.recv().await {
                 writer.write_all(line.as_bytes()).await.ok();
@@ -91,7 +99,10 @@ impl Adapter {
                 );
             }
 
-            let message: Value = serde_json::from_slice(&line).unwrap_or_default();
+            let message = match self.long_integers.parse(&line) {
+                Ok(message) => message.unwrap_or_default(),
+                Err(error) => return error.text,
+            };
             match message["body"]["in_reply_to"].as_u64() {
                 Some(id) => {
                     let request = self.pending.borrow_mut().remove(&id);
@@ -114,7 +125,8 @@ impl Adapter {
         let (id, mut body) = (self.last_id.get() + 1, request.clone());
         self.last_id.set(id);
         body["msg_id"] = id.into();
-        let line = format!("{}\n", json!({ "src": client, "dest": self.node, "body": body }));
+        let message = json!({ "src": client, "dest": self.node, "body": body });
+        let line = format!("{}\n", self.long_integers.format(&message));
         self.request_tx
             .try_send(line)
             .map_err(|_| unavailable_error("the adapter is not reading its input"))?;

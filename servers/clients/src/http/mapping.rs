@@ -14,6 +14,7 @@ use super::browser::{Browsers, Settings, Tab};
 use super::response::{StatusOutcome, example_mapping};
 use super::route::{BodyTemplate, References, Route, STRING_SUFFIX};
 use super::session::MappedSession;
+use crate::long_integers::LongIntegers;
 use crate::{Capabilities, Pending, Protocol, Session, Target};
 
 /// The workloads that can be mapped, and their request types.
@@ -134,6 +135,13 @@ pub(super) struct Routes {
     pub(super) variables: SortedMap<String, String>,
     /// `None` if the clients keep no cookies.
     pub(super) browsers: Option<Browsers>,
+    long_integers: Arc<LongIntegers>,
+}
+
+impl Routes {
+    pub(super) fn new_client(&self, target: Target) -> HttpClient {
+        HttpClient::with_long_integers(target, Arc::clone(&self.long_integers))
+    }
 }
 
 struct Mapping {
@@ -160,7 +168,7 @@ impl Protocol for Mapping {
         Box::pin(async move {
             let Some(browsers) = &self.routes.browsers else { return Ok(()) };
             browsers.prepare_profile(index, target.node);
-            Tab::new(browsers, &mut HttpClient::new(target), index).log_in().await
+            Tab::new(browsers, &mut self.routes.new_client(target), index).log_in().await
         })
     }
 
@@ -278,7 +286,7 @@ fn configure_routes(
         settings.is_some() || !references.earlier.is_empty() || by_type.values().any(has_form);
     let variables = references.variables.clone();
     let browsers = is_browser.then(|| Browsers::new(settings.unwrap_or_default(), references));
-    let routes = Arc::new(Routes { by_type, variables, browsers });
+    let routes = Arc::new(Routes { by_type, variables, browsers, long_integers: Arc::default() });
     Ok(Box::new(Mapping { routes, optional_fields }))
 }
 

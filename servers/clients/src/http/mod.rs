@@ -13,6 +13,8 @@ mod selector;
 mod session;
 pub(crate) mod tally;
 
+use std::sync::Arc;
+
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use hyper::client::conn::http1::SendRequest;
@@ -27,7 +29,8 @@ use squall_node::{Refusal, code};
 
 use self::redirects::join;
 use crate::limits::Reservation;
-use crate::{Target, indeterminate_error, parse_stored_value, refusal, unavailable_error};
+use crate::long_integers::LongIntegers;
+use crate::{Target, indeterminate_error, refusal, unavailable_error};
 
 /// Maximum number of redirects that a client other than a browser follows for one request. One more
 /// makes the request fail, or its outcome unknown if it is a write.
@@ -47,11 +50,23 @@ pub(crate) struct HttpClient {
     last_status: Option<(u16, String)>,
     /// Whether a redirect has led to the latest request.
     was_redirected: bool,
+    long_integers: Arc<LongIntegers>,
 }
 
 impl HttpClient {
-    pub(crate) const fn new(target: Target) -> Self {
-        Self { target, idle: SortedMap::new(), last_status: None, was_redirected: false }
+    pub(crate) fn new(target: Target) -> Self {
+        Self::with_long_integers(target, Arc::default())
+    }
+
+    /// Creates a client that can pass on the long integers that other clients have received.
+    const fn with_long_integers(target: Target, long_integers: Arc<LongIntegers>) -> Self {
+        Self {
+            target,
+            idle: SortedMap::new(),
+            last_status: None,
+            was_redirected: false,
+            long_integers,
+        }
     }
 
     /// Sends a request. Returns the status, and the body as JSON or else as a string.
@@ -133,8 +148,11 @@ impl HttpClient {
             sender.send_request(request).await.map_err(indeterminate_error)?.into_parts();
         let body = read_body(body).await?;
         self.idle.insert(address, sender);
+
+        let json = self.long_integers.parse(&body)?;
+        let body = json.unwrap_or_else(|| String::from_utf8_lossy(&body).into());
         self.last_status = Some((head.status.as_u16(), path));
-        Ok(Response::from_parts(head, parse_stored_value(&body)))
+        Ok(Response::from_parts(head, body))
     }
 
     async fn take_or_connect(&mut self, address: Address) -> Result<SendRequest<String>, Refusal> {

@@ -2,7 +2,7 @@
 
 use hyper::header::{CONTENT_TYPE, HeaderName};
 use hyper::{Method, Request};
-use serde_json::{Value, json};
+use serde_json::Value;
 use squall_collections::{SortedMap, SortedSet};
 use squall_config::{Entry, Error, template};
 use squall_node::{Refusal, code};
@@ -12,6 +12,7 @@ use super::escape::{Escaper, escape_for_url, escaper};
 use super::mapping::RequestType;
 use super::reply::{Reply, Source};
 use super::response::{self, StatusCase};
+use crate::long_integers::LongIntegers;
 use crate::{REQUEST_ID, refusal, to_plain_text};
 
 /// The suffix of a placeholder that stands for a JSON string even if its value is a number.
@@ -64,11 +65,7 @@ impl References {
             known.push(USER);
         }
         let mut names = Vec::new();
-        let mut record = |name: &str| {
-            names.push(name.to_owned());
-            Some(json!(""))
-        };
-        render_json(&entry.json(), &mut record).expect("every placeholder has a value");
+        collect_placeholders(&entry.json(), &mut names);
 
         for name in &mut names {
             // In `{json.text}`, the suffix is the name of the value.
@@ -160,6 +157,7 @@ impl Route {
         &self,
         fields: &Value,
         hidden: &[(String, String)],
+        long_integers: &LongIntegers,
     ) -> Result<Request<String>, BuildError> {
         let mut head =
             Request::builder().method(&self.method).uri(render_path(&self.path, fields)?);
@@ -174,8 +172,7 @@ impl Route {
                 (render_escaped(text, fields, escape)?, "text/plain")
             }
             BodyTemplate::Json(json) => {
-                let json = render_json(json, &mut |name| look_up(fields, name));
-                (json.map_err(BuildError::Missing)?.to_string(), "application/json")
+                (render_json(json, fields, long_integers)?, "application/json")
             }
             BodyTemplate::Form(own) => {
                 let mut pairs = Vec::new();
@@ -266,24 +263,60 @@ fn render_escaped(text: &str, fields: &Value, escape: Escaper) -> Result<String,
     filled.map_err(BuildError::Missing)
 }
 
-type ValueLookup<'v> = &'v mut dyn FnMut(&str) -> Option<Value>;
-
-/// Fills in all strings of a JSON value. A placeholder that is a whole string keeps its type.
-fn render_json(json: &Value, value: ValueLookup<'_>) -> Result<Value, String> {
-    fn fill(text: &str, value: ValueLookup<'_>) -> Result<String, String> {
-        template::fill(text, &mut |name| value(name).as_ref().map(to_plain_text))
-    }
-
+/// Fills in all strings of a JSON value, and formats it. A placeholder that is a whole string keeps
+/// its type.
+fn render_json(
+    json: &Value,
+    fields: &Value,
+    long_integers: &LongIntegers,
+) -> Result<String, BuildError> {
+    let render_string =
+        |text: &str| render_text(text, fields).map(|text| Value::from(text).to_string());
+    let mut parts = Vec::new();
     match json {
-        Value::String(text) => match template::sole_placeholder(text) {
-            Some(name) => value(name).ok_or_else(|| name.to_owned()),
-            None => fill(text, value).map(Value::from),
-        },
-        Value::Array(items) => items.iter().map(|item| render_json(item, value)).collect(),
-        Value::Object(pairs) => pairs
-            .iter()
-            .map(|(key, item)| Ok((fill(key, value)?, render_json(item, value)?)))
-            .collect(),
-        other => Ok(other.clone()),
+        Value::String(text) => {
+            // A name with the suffix for strings is not a field.
+            let field = template::sole_placeholder(text).and_then(|name| fields.get(name));
+            field.map_or_else(|| render_string(text), |value| Ok(long_integers.format(value)))
+        }
+        Value::Array(items) => {
+            for item in items {
+                parts.push(render_json(item, fields, long_integers)?);
+            }
+            Ok(format!("[{}]", parts.join(",")))
+        }
+        Value::Object(pairs) => {
+            for (key, item) in pairs {
+                let key = render_string(key)?;
+                parts.push(format!("{key}:{}", render_json(item, fields, long_integers)?));
+            }
+            Ok(format!("{{{}}}", parts.join(",")))
+        }
+        other => Ok(other.to_string()),
+    }
+}
+
+/// Appends the names of the placeholders in all strings of a JSON value, including its keys.
+fn collect_placeholders(json: &Value, names: &mut Vec<String>) {
+    match json {
+        Value::String(text) => {
+            let mut record = |name: &str| {
+                names.push(name.to_owned());
+                Some(String::new())
+            };
+            template::fill(text, &mut record).expect("every placeholder has a value");
+        }
+        Value::Array(items) => {
+            for item in items {
+                collect_placeholders(item, names);
+            }
+        }
+        Value::Object(pairs) => {
+            for (key, item) in pairs {
+                collect_placeholders(&Value::from(key.as_str()), names);
+                collect_placeholders(item, names);
+            }
+        }
+        _ => {}
     }
 }

@@ -28,8 +28,9 @@ pub(super) struct MappedSession {
 }
 
 impl MappedSession {
-    pub(super) const fn new(routes: Arc<Routes>, target: Target) -> Self {
-        Self { routes, http: HttpClient::new(target), token: None, is_mapped: false }
+    pub(super) fn new(routes: Arc<Routes>, target: Target) -> Self {
+        let http = routes.new_client(target);
+        Self { routes, http, token: None, is_mapped: false }
     }
 
     async fn execute(&mut self, request: &Value) -> Result<Value, Refusal> {
@@ -66,7 +67,8 @@ impl MappedSession {
             result?
         } else {
             let is_mapped = |status| route.statuses.contains_key(&status);
-            let sent = self.http.send_following_redirects(route.build(&fields, &[])?, &is_mapped);
+            let request = route.build(&fields, &[], &self.http.long_integers)?;
+            let sent = self.http.send_following_redirects(request, &is_mapped);
             let reply = Reply::new(sent.await?);
             self.is_mapped = route.find_case(&reply).is_some();
             self.count_results(route, request, &reply);

@@ -36,6 +36,8 @@ class Handler(BaseHTTPRequestHandler):
         kind, _, argument = self.path[1:].partition("/")
         if kind == "redirect":
             self.respond(int(argument), location=f"../after/{self.command} {argument}#top")
+        elif kind == "orders":
+            self.respond(200, f'{{"id": {2**100 + 1}}}')
         elif kind == "loop":
             self.respond(307, location=self.path)
         elif kind == "export" and next(exports) == 5:

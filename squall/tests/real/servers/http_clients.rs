@@ -110,3 +110,23 @@ fn an_endless_response_ends_with_an_error_that_names_the_limit() {
     let (shell, _) = run_with(&operation("export", "ask = 'POST /export'"));
     assert_unknown(&shell, "the response exceeds squall's limit of 64 MiB");
 }
+
+#[test]
+fn an_id_of_more_than_64_bits_is_recorded_and_passed_on_exactly() {
+    let operations = r#"
+[operations]
+order = {}
+pay = { args = { order = { from = "order.id" } } }
+[http]
+order = { ask = "POST /orders", 200 = { id = "/id" } }
+pay = { ask = "POST /pay/{order}", body = { id = "{order}", text = "{order.text}" }, 200 = {} }
+"#;
+    let id = (1_u128 << 100) + 1;
+    for table in ["[browser]", ""] {
+        let (shell, ended) = run_with(&format!("{table}{operations}"));
+        ended.assert_code(0);
+
+        assert_logged(&shell, &format!(r#"POST /pay/{id} [{{"id":{id},"text":"{id}"}}]"#));
+        assert!(shell.read("store/latest/history.edn").contains(&format!("\"{id}\"")));
+    }
+}

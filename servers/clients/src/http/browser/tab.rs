@@ -105,7 +105,8 @@ impl<'a> Tab<'a> {
         }
 
         let values = self.add_values(fields);
-        let request = route.build(&values, &hidden).map_err(|error| self.refuse(route, error))?;
+        let request = route.build(&values, &hidden, &self.http.long_integers);
+        let request = request.map_err(|error| self.refuse(route, error))?;
         self.navigate(&current_page, request, &values, Some(route)).await
     }
 
