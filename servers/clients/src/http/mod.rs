@@ -179,6 +179,10 @@ async fn read_body(mut body: Incoming) -> Result<Vec<u8>, Refusal> {
         let frame = frame.map_err(indeterminate_error)?;
         if let Some(data) = frame.data_ref() {
             reservation.resize(bytes.len() + data.len())?;
+            // Doubling the capacity could take twice the memory that the limits allow.
+            if bytes.len() + data.len() > bytes.capacity() {
+                bytes.reserve_exact(data.len().max(bytes.len() / 4));
+            }
             bytes.extend_from_slice(data);
         }
     }
