@@ -8,7 +8,8 @@ import sys
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 SOURCE_HEADERS = ("Origin", "Referer", "Sec-Fetch-Site", "Sec-Fetch-Mode")
-exports = itertools.count()
+# Only one request misbehaves, so that the start-up and the final writes succeed.
+requests = itertools.count()
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -38,9 +39,9 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(int(argument), location=f"../after/{self.command} {argument}#top")
         elif kind == "orders":
             self.respond(200, f'{{"id": {2**100 + 1}}}')
-        elif kind == "loop":
-            self.respond(307, location=self.path)
-        elif kind == "export" and next(exports) == 5:
+        elif kind == "loop" or (kind == "save" and next(requests) == 5):
+            self.respond(307, location="/loop")
+        elif kind == "export" and next(requests) == 5:
             self.respond_endlessly()
         else:
             self.respond(200)

@@ -5,7 +5,8 @@ use std::fs;
 use crate::shell::{CommandOutput, Shell};
 
 const SETTINGS: &str = r#"check = "true"
-nodes.app = { port = 8000, run = "python3 -S server.py {port}" }
+init_timeout = "3s"
+nodes.app = { port = 8000, run = "python3 server.py {port}" }
 "#;
 const TEST: &str = "test --cluster cluster.toml --engine shims --seed 1 --time-limit 1 \
                     --recovery 0 --rate 40 --nemesis none";
@@ -76,7 +77,7 @@ fn a_client_that_is_not_a_browser_does_not_repeat_a_write_after_301() {
 
 #[test]
 fn a_write_in_a_redirect_loop_is_not_recorded_as_refused() {
-    let operations = operation("save", "ask = 'POST /'") + &operation("spin", "ask = 'POST /loop'");
+    let operations = operation("save", "ask = 'POST /save'");
     for (table, limit) in [("[browser]\n", 20), ("", 5)] {
         let (shell, _) = run_with(&format!("{table}{operations}"));
         assert_unknown(&shell, &format!("redirected more than {limit} times"));
