@@ -5,6 +5,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Beyond this many bytes, a log ends with [`Observation::Overflow`].
 const LOGGED_BYTES_MAX: usize = 512 << 20;
+/// Beyond this many bytes from sockets, a log ends with [`Observation::TrafficOverflow`]. Endless
+/// responses would otherwise fill the whole log within a moment.
+pub const TRAFFIC_BYTES_MAX: usize = 64 << 20;
 
 /// One event of a simulation with recorders.
 #[derive(Clone, Debug)]
@@ -26,6 +29,8 @@ pub enum Observation {
     Violation(String),
     /// The log is full.
     Overflow,
+    /// The processes have sent and received more than [`TRAFFIC_BYTES_MAX`].
+    TrafficOverflow,
 }
 
 /// The part of an [`Observation`] that concerns one process.
@@ -67,6 +72,8 @@ pub struct ObservationLog {
 struct Contents {
     list: Vec<(u64, Observation)>,
     bytes: usize,
+    /// The part of `bytes` that comes from sockets.
+    traffic_bytes: usize,
 }
 
 impl ObservationLog {
@@ -85,24 +92,32 @@ impl ObservationLog {
     /// Adds an observation, at a time in ms since the simulation was created.
     pub fn add(&self, at_ms: u64, observation: Observation) {
         let mut contents = self.lock();
-        if contents.bytes > LOGGED_BYTES_MAX {
+        if contents.bytes > LOGGED_BYTES_MAX || contents.traffic_bytes > TRAFFIC_BYTES_MAX {
             return;
         }
 
         contents.bytes += size_of::<Observation>();
-        if let Observation::Process(
-            _,
-            _,
-            ProcessEvent::Recorded(bytes)
-            | ProcessEvent::Received(_, bytes)
-            | ProcessEvent::Sent(_, bytes)
-            | ProcessEvent::Written(_, bytes),
-        ) = &observation
-        {
-            contents.bytes += bytes.len();
+        if let Observation::Process(_, _, event) = &observation {
+            match event {
+                ProcessEvent::Recorded(bytes) | ProcessEvent::Written(_, bytes) => {
+                    contents.bytes += bytes.len();
+                }
+                ProcessEvent::Received(_, bytes) | ProcessEvent::Sent(_, bytes) => {
+                    contents.bytes += bytes.len();
+                    contents.traffic_bytes += bytes.len();
+                }
+                _ => {}
+            }
         }
-        let is_full = contents.bytes > LOGGED_BYTES_MAX;
-        contents.list.push((at_ms, if is_full { Observation::Overflow } else { observation }));
+
+        let entry = if contents.bytes > LOGGED_BYTES_MAX {
+            Observation::Overflow
+        } else if contents.traffic_bytes > TRAFFIC_BYTES_MAX {
+            Observation::TrafficOverflow
+        } else {
+            observation
+        };
+        contents.list.push((at_ms, entry));
     }
 
     /// Returns the observations since the previous call, each with its time.

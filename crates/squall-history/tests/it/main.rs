@@ -9,6 +9,7 @@ mod jepsen_logs;
 mod large_inputs;
 mod lenient_parsing;
 mod merge;
+mod observations;
 mod operations;
 mod values;
 

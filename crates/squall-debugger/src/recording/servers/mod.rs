@@ -22,7 +22,7 @@ use std::path::Path;
 use serde_json::value::{RawValue, to_raw_value};
 use serde_json::{Value, json};
 use squall_collections::SortedMap;
-use squall_history::observations::{Observation, ProcessEvent};
+use squall_history::observations::{Observation, ProcessEvent, TRAFFIC_BYTES_MAX};
 use squall_traffic::packets::find_records;
 
 use self::connections::{Connection, Network};
@@ -90,6 +90,11 @@ impl Capture {
             }
             Observation::Violation(node) => drop(servers.violation.get_or_insert((t, node))),
             Observation::Overflow => self.error = Some(RecordingError::TooLong),
+            Observation::TrafficOverflow => {
+                let limit = TRAFFIC_BYTES_MAX >> 20;
+                let why = format!("the servers send and receive more than {limit} MiB");
+                self.error = Some(RecordingError::Failed(why));
+            }
             _ => {}
         }
     }
