@@ -108,7 +108,7 @@ impl Variation {
     /// Returns whether all hunts use it without being asked to.
     #[must_use]
     pub const fn is_default(self) -> bool {
-        !matches!(self, Self::SplitSmallReads | Self::LockSwitches)
+        !matches!(self, Self::SplitSmallReads)
     }
 
     /// Returns whether it changes the timing of nearly every run. The others rarely have an effect.

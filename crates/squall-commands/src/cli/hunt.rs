@@ -131,7 +131,7 @@ pub struct HuntArgs {
     pub(crate) maelstrom_checks: bool,
     /// Comma-separated changes to the variations, the optional behaviors of simulated Linux: NAME
     /// enables one, no-NAME disables one, all enables every variation, and none disables them all
-    /// [default: all except split-small-reads and, for servers, lock-switches].
+    /// [default: all except split-small-reads].
     ///
     /// With --cluster or --command: thread-delays, lock-switches, split-reads, split-small-reads,
     /// short-writes, time-wait, slow-syncs and directory-order. Only with --cluster: jitter,

@@ -443,6 +443,8 @@ fn fill_defaults_and_parse(
     hunt.has_fixed_recovery = args.recovery != FROM_FILE;
     hunt.custom_faults = commands.clone();
     hunt.variations = variations::parse(args.variations.as_deref(), Variation::ALL)?;
+    hunt.has_chosen_lock_switches =
+        variations::asks_for(args.variations.as_deref(), Variation::LockSwitches);
     let interactive =
         [("time_limit", "1h"), ("rate", "2")].into_iter().filter(|_| args.is_interactive);
     let hunting = args.is_hunt.then_some(("time_limit", "12"));

@@ -6,11 +6,7 @@ use squall_world::variations::Variation;
 
 /// Returns the variations of a hunt. Each word of the list changes the default set.
 pub(crate) fn parse(list: Option<&str>, all: &[Variation]) -> Result<Vec<Variation>, Failure> {
-    // Breakpoints would slow down servers, whose races are mostly between requests.
-    let is_default = |it: &Variation| {
-        it.is_default() || *it == Variation::LockSwitches && all == Variation::OF_COMMANDS
-    };
-    let mut enabled: Vec<bool> = all.iter().map(is_default).collect();
+    let mut enabled: Vec<bool> = all.iter().map(|variation| variation.is_default()).collect();
     let names: Vec<String> = all.iter().map(|it| it.name()).collect();
     let list = list.map_or("", |list| if list.is_empty() { "none" } else { list });
     for word in list.split(',').map(str::trim).filter(|word| !word.is_empty()) {
@@ -26,4 +22,10 @@ pub(crate) fn parse(list: Option<&str>, all: &[Variation]) -> Result<Vec<Variati
         }
     }
     Ok(all.iter().zip(enabled).filter_map(|(it, is_on)| is_on.then_some(*it)).collect())
+}
+
+/// Returns whether a list asks for a variation, by its name or with `all`.
+pub(crate) fn asks_for(list: Option<&str>, variation: Variation) -> bool {
+    let name = variation.name();
+    list.unwrap_or_default().split(',').map(str::trim).any(|word| word == name || word == "all")
 }

@@ -73,6 +73,35 @@ fn the_first_runs_each_have_another_first_command() {
     }
 }
 
+/// Returns the runs of a hunt with power losses and all variations, after `configure`.
+fn search_with(configure: fn(&mut ServerHunt)) -> Vec<(Strategy, Arc<Plan>)> {
+    let mut hunt = ServerHunt::default();
+    hunt.faults = vec!["power".to_owned()];
+    hunt.variations = Variation::ALL.to_vec();
+    hunt.fails_on_errors = true;
+    configure(&mut hunt);
+
+    let mut runs = Vec::new();
+    let limits = Limits::new(0..16, None, 1);
+    hunt.search(&Fake, &limits, &AtomicBool::new(false), &mut |result| {
+        runs.push((result.strategy, result.run.plan));
+    })
+    .unwrap();
+    runs
+}
+
+#[test]
+fn only_applications_get_lock_switches_by_default() {
+    let switches_at_locks = |configure: fn(&mut ServerHunt)| {
+        let runs = search_with(configure);
+        runs.iter().any(|(_, plan)| plan.variations().contains(&Variation::LockSwitches))
+    };
+    assert!(switches_at_locks(|hunt| hunt.has_check = true));
+    assert!(switches_at_locks(|hunt| hunt.has_chosen_lock_switches = true));
+    assert!(!switches_at_locks(|_| {}));
+    assert!(!switches_at_locks(|hunt| (hunt.has_check, hunt.is_brief) = (true, true)));
+}
+
 /// Runs in real time, and is interrupted after its operations have succeeded.
 struct Interrupted(AtomicBool);
 

@@ -15,6 +15,8 @@ mod conflicts;
 mod containers;
 mod database;
 #[cfg(target_os = "linux")]
+mod default_hunts;
+#[cfg(target_os = "linux")]
 mod drivers;
 #[cfg(target_os = "linux")]
 mod errors;

@@ -52,8 +52,14 @@ impl ServerHunt {
         let mut reseed = Reseed::default();
         reseed.at_us = at_us;
         reseed.seed = random.next_u64() >> 32;
-        // Slow calls apply only to the runs that aim at a conflict.
-        for &variation in self.variations.iter().filter(|it| **it != Variation::SlowCalls) {
+        let is_drawn = |variation: &&Variation| match variation {
+            // They apply only to the runs that aim at a conflict.
+            Variation::SlowCalls => false,
+            // Breakpoints are slow, so by default only some bursts get them.
+            Variation::LockSwitches => self.has_chosen_lock_switches,
+            _ => true,
+        };
+        for &variation in self.variations.iter().filter(is_drawn) {
             let is_drastic =
                 variation.changes_timing() || variation == Variation::UnorderedMetadata;
             // The seed decides this one, so that it has no effect on the other draws.

@@ -91,6 +91,8 @@ pub struct ServerHunt {
     pub custom_faults: CustomFaults,
     /// The variations from which each episode draws a subset.
     pub variations: Vec<Variation>,
+    /// Whether the user has asked for `lock-switches`, which then applies beyond bursts.
+    pub has_chosen_lock_switches: bool,
     /// Whether faults can be aimed at the leader.
     pub finds_leader: bool,
     /// Whether the cluster file has its own operations.
@@ -148,5 +150,12 @@ impl ServerHunt {
 
     const fn is_application(&self) -> bool {
         self.has_check || self.has_operations
+    }
+
+    /// Returns whether the hunt looks for races at locks and for delayed saves. Both are too
+    /// expensive for a replicated database under a built-in workload, and for a brief hunt.
+    const fn examines_closely(&self, plan: &Plan) -> bool {
+        let is_suitable = self.is_application() || self.has_drivers || plan.nodes.len() == 1;
+        is_suitable && !self.is_brief
     }
 }

@@ -97,6 +97,9 @@ impl<'h> Episode<'h> {
         self.set_load(speed, 1);
         self.enable(Variation::ThreadDelays);
         self.enable(Variation::Jitter);
+        if turn % 2 == 1 && self.hunt.examines_closely(&self.plan) {
+            self.enable(Variation::LockSwitches);
+        }
 
         // The clients wait for their responses, so the slots limit the load, and not the time.
         self.plan.ops.from = self.plan.ops.to.saturating_sub(REQUESTS);
@@ -141,6 +144,9 @@ impl<'h> Episode<'h> {
         };
         if added.is_none() {
             self.set_load(10, 4);
+            if self.hunt.examines_closely(&self.plan) && self.one_in(2) {
+                self.enable(Variation::LockSwitches);
+            }
         }
         self.restarts_at_end = added.is_none() || self.one_in(12);
     }
