@@ -130,6 +130,10 @@ pub struct Boot {
     /// Whether the load waits until the servers have a leader.
     #[serde(default)]
     pub awaits_leader: bool,
+    /// Whether the servers get no probe and no check before the load. Only the plan's warm-up then
+    /// gives them time to become ready.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_cold: bool,
 }
 
 /// A moment at which simulated machines get a new seed and new variations.

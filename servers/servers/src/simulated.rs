@@ -113,6 +113,12 @@ impl SimulatedServers {
         runtime.simulation.load_started_ms().saturating_sub(runtime.origin_ms) * 1_000_000
     }
 
+    /// Returns the simulated time from the creation of the machines until the load began.
+    #[must_use]
+    pub fn boot_ms(&self) -> u64 {
+        self.runtime.borrow().simulation.load_started_ms()
+    }
+
     /// See [`Simulation::turns`].
     #[must_use]
     pub fn turns(&self) -> u64 {

@@ -2,7 +2,8 @@
 //!
 //! The steps are: each node's `first` and `run`, its port, `setup`, the logins or adapters, a
 //! harmless request to every node, the SDKs' set-up signal, a template's `first_` command, `check`,
-//! and the witnesses. Whatever is on the disks by then counts as synced.
+//! and the witnesses. Whatever is on the disks by then counts as synced. A cold start leaves out
+//! the harmless request, `check` and the witnesses, so that the load has the first requests.
 //!
 //! Each step has a limit in time, and a simulation also has one on messages; see `livelock.rs`.
 
@@ -306,7 +307,11 @@ impl Startup<'_> {
         let mut workload = (config.workload.machine)(&plan);
         let probes = workload.probes();
         self.connector.limit_storms(true);
-        let followers = self.await_ready_and_empty(&mut *workload, probes.as_ref()).await?;
+        let is_cold = plan.knobs.servers.boot.is_some_and(|boot| boot.is_cold);
+        let followers = match is_cold {
+            true => Vec::new(),
+            false => self.await_ready_and_empty(&mut *workload, probes.as_ref()).await?,
+        };
         self.connector.limit_storms(false);
         if let Some(ms) = config.plan.knobs.servers.warm_up_ms {
             let _wait = Wait::begin("the servers to warm up");
@@ -315,10 +320,12 @@ impl Startup<'_> {
         }
         let drivers = self.prepare_drivers().await?;
         self.await_leader().await?;
-        self.try_check().await?;
+        if !is_cold {
+            self.try_check().await?;
+        }
         // A check may compare the data with the history, which lacks the witnesses.
         let may_have_faults = !plan.events.is_empty() || plan.knobs.servers.boot.is_some();
-        let needs_witnesses = may_have_faults && !config.file.has_check();
+        let needs_witnesses = may_have_faults && !is_cold && !config.file.has_check();
         let witnesses = match probes.as_ref().filter(|_| needs_witnesses) {
             Some(probes) => self.wait_for_requests(self.connector.write_witnesses(probes)).await?,
             None => Vec::new(),

@@ -345,7 +345,7 @@ impl ErrorWatch {
 
         self.report_statuses(observations);
 
-        let has_warmed_up = plan.knobs.servers.boot.is_some();
+        let has_warmed_up = plan.knobs.servers.boot.is_some_and(|boot| !boot.is_cold);
         let unlisted = causes::find_unlisted_statuses(&record, has_warmed_up);
         observations.findings.extend(unlisted.map(|request| to_status_finding(request, plan)));
 

@@ -148,6 +148,7 @@ pub(super) fn run_and_check(plan: Plan, options: RunOptions<'_>) -> Result<Serve
     run.activity = ended.activity;
     run.cost = ended.cost;
     run.load_started_ns = ended.load_started_ns;
+    run.boot_ms = ended.boot_ms;
     Ok(run)
 }
 

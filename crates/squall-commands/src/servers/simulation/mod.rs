@@ -86,6 +86,7 @@ struct EndedRun {
     signals: Vec<Signal>,
     cost: u64,
     load_started_ns: u64,
+    boot_ms: u64,
     activity: Vec<u8>,
 }
 
@@ -304,6 +305,7 @@ fn run_with(plan: &mut Arc<Plan>, mut options: RunOptions<'_>) -> Result<EndedRu
     let signals = servers.take_signals();
     let cost = servers.turns();
     let load_started_ns = servers.load_started_ns();
+    let boot_ms = servers.boot_ms();
     let mut files = servers.finish(&mut report, history)?;
     files.retain(|(path, _)| !path.starts_with(&logs));
     if saved_in.is_some() && Shims::of(plan).is_some() {
@@ -320,7 +322,7 @@ fn run_with(plan: &mut Arc<Plan>, mut options: RunOptions<'_>) -> Result<EndedRu
             changes.deliver(&|change| change.is_tracked, Some(dir)).print("the check");
         }
     }
-    Ok(EndedRun { report, files, signals, cost, load_started_ns, activity })
+    Ok(EndedRun { report, files, signals, cost, load_started_ns, boot_ms, activity })
 }
 
 /// Makes a short run without faults twice. Returns the reason if it shows that the servers cannot

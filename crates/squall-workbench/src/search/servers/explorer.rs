@@ -11,6 +11,7 @@ use squall_world::Plan;
 use squall_world::variations::SignalKind::{ClockSite, CrashPoint, Goal, LogLine};
 use squall_world::variations::{Boot, Signal, SignalKind};
 
+use super::cold_starts::ColdStarts;
 use super::conflicts::{ConflictSearch, SURVEY_ROUND_RUNS, Scene};
 use super::episode::{Episode, MS};
 use super::load::requests_before;
@@ -70,6 +71,9 @@ pub(super) struct Explorer<'h> {
     conflict_runs: u64,
     /// The number of runs with [`Strategy::Burst`], which no other strategy counts.
     burst_runs: u64,
+    /// The number of runs from [`Explorer::extra_candidate`], which no other strategy counts.
+    extra_runs: u64,
+    cold_starts: ColdStarts,
     /// The signals by the hashes of their texts.
     signals: SortedMap<u64, SeenSignal>,
     /// The runs of the current boot that can be extended.
@@ -138,6 +142,8 @@ impl<'h> Explorer<'h> {
             conflicts: ConflictSearch::new(hunt, &executor.plan(hunt.seed_of_run(0))),
             conflict_runs: 0,
             burst_runs: 0,
+            extra_runs: 0,
+            cold_starts: ColdStarts::default(),
             signals: SortedMap::new(),
             parents: Vec::new(),
             runs: 0,
@@ -154,7 +160,11 @@ impl<'h> Explorer<'h> {
     }
 
     pub(super) fn candidate(&mut self, number: u64) -> Candidate {
-        let ordinary_number = number - self.conflict_runs - self.burst_runs;
+        let ordinary_number = number - self.conflict_runs - self.burst_runs - self.extra_runs;
+        if let Some(candidate) = self.extra_candidate(number, ordinary_number) {
+            self.extra_runs += 1;
+            return candidate;
+        }
         if self.is_burst_due(number) {
             return self.burst_candidate(number, ordinary_number);
         }
@@ -191,6 +201,17 @@ impl<'h> Explorer<'h> {
         episode.dense_burst(self.burst_runs);
         self.burst_runs += 1;
         Candidate::new(Strategy::Burst, episode.finish(), None)
+    }
+
+    /// Returns a run for a strategy that has fixed run numbers, if one is due.
+    fn extra_candidate(&self, number: u64, ordinary_number: u64) -> Option<Candidate> {
+        let seed = draw_key(self.hunt.seed, DOMAIN, number, 5);
+        let empty = || self.hunt.empty_plan(self.executor, ordinary_number);
+        if self.cold_starts.is_due(number) {
+            let plan = self.cold_starts.plan(self.hunt, empty(), number, seed);
+            return Some(Candidate::new(Strategy::ColdStart, plan, None));
+        }
+        None
     }
 
     fn ordinary_candidate(&mut self, number: u64) -> Candidate {
@@ -336,8 +357,13 @@ impl<'h> Explorer<'h> {
         if let (Some(conflicts), Some(scenes)) = (&mut self.conflicts, &candidate.survey) {
             conflicts.learn(scenes, run);
         }
+        self.cold_starts.learn(self.hunt, run);
+
         // Their requests and holds are fixed, so no episode can continue them.
-        if matches!(candidate.strategy, Strategy::Survey | Strategy::Conflict | Strategy::Burst) {
+        if matches!(
+            candidate.strategy,
+            Strategy::Survey | Strategy::Conflict | Strategy::Burst | Strategy::ColdStart
+        ) {
             return;
         }
 

@@ -9,6 +9,7 @@
 //!
 //! Nothing here knows a protocol or a product.
 
+mod cold_starts;
 mod confirmation;
 mod conflicts;
 mod episode;
@@ -75,6 +76,8 @@ pub struct ServerRun {
     pub cost: u64,
     /// The time in the history from which the plan's times count, if the servers are simulated.
     pub load_started_ns: u64,
+    /// The simulated time that the servers have had before the load.
+    pub boot_ms: u64,
     /// The calls between the nodes in the format of `activity.jsonl`, if the run was observed.
     pub activity: Vec<u8>,
 }
@@ -131,6 +134,7 @@ impl ServerRun {
             signals: Vec::new(),
             cost: 0,
             load_started_ns: 0,
+            boot_ms: 0,
             activity: Vec::new(),
         }
     }

@@ -30,6 +30,8 @@ pub enum Strategy {
     Conflict,
     /// Many concurrent requests without a fault, in a later run.
     Burst,
+    /// A burst on servers that have not served any request yet.
+    ColdStart,
 }
 
 /// A strategy, and the runs to which it is limited.
@@ -93,6 +95,7 @@ impl Strategy {
             Self::Survey => "survey",
             Self::Conflict => "conflict",
             Self::Burst => "burst",
+            Self::ColdStart => "cold-start",
         }
     }
 
