@@ -148,6 +148,10 @@ pub struct Reseed {
     /// The variations that apply until the next reseed.
     #[serde(default)]
     pub variations: Vec<Variation>,
+    /// Whether a power loss under [`Variation::UnorderedMetadata`] keeps all unsynced changes to
+    /// names and no unsynced data, instead of a random selection.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keeps_only_names: bool,
 }
 
 /// Something that a simulated server has done, and by which a hunt tells runs apart.

@@ -102,6 +102,8 @@ enum Writeback {
     Ordered(u64),
     /// Names are saved independently of each other and of the data.
     Unordered(u64),
+    /// The outcome of `Unordered` in which all names are saved, and no data is.
+    OnlyNames,
 }
 
 /// The machines to create.

@@ -102,6 +102,17 @@ fn only_applications_get_lock_switches_by_default() {
     assert!(!switches_at_locks(|hunt| (hunt.has_check, hunt.is_brief) = (true, true)));
 }
 
+#[test]
+fn only_a_hunt_that_can_crash_an_application_waits_for_its_saves() {
+    let awaits_save = |configure: fn(&mut ServerHunt)| {
+        search_with(configure).iter().any(|(strategy, _)| *strategy == Strategy::DelayedSave)
+    };
+    assert!(awaits_save(|hunt| hunt.has_check = true));
+    assert!(!awaits_save(|_| {}));
+    assert!(!awaits_save(|hunt| (hunt.has_check, hunt.faults) = (true, Vec::new())));
+    assert!(!awaits_save(|hunt| (hunt.has_check, hunt.is_brief) = (true, true)));
+}
+
 /// Runs in real time, and is interrupted after its operations have succeeded.
 struct Interrupted(AtomicBool);
 

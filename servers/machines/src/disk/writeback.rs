@@ -17,6 +17,7 @@ impl Tree {
     ) {
         let (mut random, is_ordered) = match writeback {
             Writeback::Nothing => return,
+            Writeback::OnlyNames => return self.write_back_names(),
             Writeback::Ordered(seed) => (Random::new(seed), true),
             Writeback::Unordered(seed) => (Random::new(seed), false),
         };
@@ -44,6 +45,13 @@ impl Tree {
         if has_committed {
             self.persist_names(self.with_successors(renamed));
         }
+    }
+
+    /// Makes all changes to names durable, and no data.
+    fn write_back_names(&mut self) {
+        let renamed = self.inodes.iter().filter(|(_, inode)| inode.links != inode.durable_links);
+        let renamed = renamed.map(|(ino, _)| *ino).collect();
+        self.persist_names(self.with_successors(renamed));
     }
 
     /// Adds the inodes that have taken over the durable names of these, since a rename is atomic.
@@ -119,6 +127,7 @@ mod tests {
         };
         assert_eq!(outcomes(Writeback::Ordered, replace), ["new|old", "old|old"]);
         assert_eq!(outcomes(Writeback::Unordered, replace), ["new|old", "old|old", "|old"]);
+        assert_eq!(outcomes(|_| Writeback::OnlyNames, replace), ["|old"]);
     }
 
     #[test]

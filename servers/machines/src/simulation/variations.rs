@@ -89,7 +89,9 @@ impl ActiveVariations {
     /// Returns which unsynced changes survive a power loss with this seed.
     pub(super) fn writeback(&self, seed: u64) -> Writeback {
         let seed = draw_key(self.reseed.seed, DOMAIN, seed, 2);
-        if self.has(Variation::UnorderedMetadata) {
+        if self.has(Variation::UnorderedMetadata) && self.reseed.keeps_only_names {
+            Writeback::OnlyNames
+        } else if self.has(Variation::UnorderedMetadata) {
             Writeback::Unordered(seed)
         } else if self.has(Variation::PartialWriteback) {
             Writeback::Ordered(seed)

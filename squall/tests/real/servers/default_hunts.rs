@@ -50,3 +50,14 @@ fn the_first_requests_collide_although_an_operation_is_read_only() {
 
     search(&counter("none", settings), "--nemesis none --runs 12").assert_code(0);
 }
+
+#[test]
+#[ignore = "slow: two hunts on a simulated server"]
+fn a_power_loss_meets_a_delayed_save() {
+    let settings = r#"expect = [{ value = "show.count", min = 1000 }]"#;
+    let wrong = counter("saves-without-sync", settings);
+    search(&wrong, "--runs 40").assert_code(1);
+    wrong.run("replay latest").assert_stdout_contains("identical run");
+
+    search(&counter("none", settings), "--nemesis power --runs 20").assert_code(0);
+}

@@ -13,6 +13,7 @@ use squall_world::variations::{Boot, Signal, SignalKind};
 
 use super::cold_starts::ColdStarts;
 use super::conflicts::{ConflictSearch, SURVEY_ROUND_RUNS, Scene};
+use super::delayed_saves::{SHORT_WAIT_SECONDS, follows_load, wait_of_run};
 use super::episode::{Episode, MS};
 use super::load::requests_before;
 use super::shapes::restarts;
@@ -92,10 +93,20 @@ struct SeenSignal {
     /// The plan of that run, if it can be extended there.
     plan: Option<Arc<Plan>>,
     is_used: bool,
+    /// Whether a timer leads to it, and not a request.
+    is_delayed: bool,
     /// The number of restarts before that occurrence, which are expensive to repeat.
     restarts: u64,
     runs: u64,
     tries: u64,
+}
+
+impl SeenSignal {
+    /// Returns whether the next power loss at this crash point keeps only the changes to names.
+    /// Random faults never reach a delayed save, so that outcome comes first there.
+    const fn is_due_to_lose_data(&self) -> bool {
+        if self.is_delayed { self.tries.is_multiple_of(3) } else { self.tries == 1 }
+    }
 }
 
 impl Candidate {
@@ -211,7 +222,26 @@ impl<'h> Explorer<'h> {
             let plan = self.cold_starts.plan(self.hunt, empty(), number, seed);
             return Some(Candidate::new(Strategy::ColdStart, plan, None));
         }
-        None
+
+        let seconds = wait_of_run(number).filter(|seconds| self.can_await_save(*seconds))?;
+        let mut episode = Episode::new(self.hunt, empty(), 0, seed);
+        if !self.hunt.examines_closely(&episode.plan) {
+            return None;
+        }
+        episode.await_save(seconds);
+        Some(Candidate::new(Strategy::DelayedSave, episode.finish(), None))
+    }
+
+    /// Returns whether a later run could crash a node in a save, and the wait is affordable.
+    fn can_await_save(&self, seconds: u64) -> bool {
+        let budget = OUTAGE_ALLOWANCE + self.total_cost / OUTAGE_ONE_IN;
+        let is_affordable = seconds <= SHORT_WAIT_SECONDS
+            || self.idle_cost.is_some_and(|cost| cost * seconds <= budget);
+        is_affordable && self.has_crash_points() && !self.hunt.has_fixed_length
+    }
+
+    fn has_crash_points(&self) -> bool {
+        self.hunt.has_fault(POWER) || self.hunt.has_fault(KILL_BETWEEN_WRITES)
     }
 
     fn ordinary_candidate(&mut self, number: u64) -> Candidate {
@@ -314,7 +344,7 @@ impl<'h> Explorer<'h> {
     fn branch_at(&mut self, kind: SignalKind, choice: Choice, seed: u64) -> Option<Candidate> {
         let Choice { strategy, tries_max, .. } = choice;
         let has_fault = match kind {
-            CrashPoint => self.hunt.has_fault(POWER) || self.hunt.has_fault(KILL_BETWEEN_WRITES),
+            CrashPoint => self.has_crash_points(),
             Goal => true,
             _ => self.hunt.has_fault(STALL),
         };
@@ -341,6 +371,9 @@ impl<'h> Explorer<'h> {
             CrashPoint => episode.crash_at(&seen.signal, start_us, seen.tries),
             Goal => episode.any_shape(),
             _ => episode.stall_at(&seen.signal, start_us),
+        }
+        if kind == CrashPoint && seen.is_due_to_lose_data() && !self.hunt.is_brief {
+            episode.keep_only_names();
         }
         seen.is_used = true;
         seen.tries += 1;
@@ -373,7 +406,10 @@ impl<'h> Explorer<'h> {
         let is_sound = !run.has_failed() && !run.checked.is_undecided();
         let is_outage = candidate.strategy == Strategy::Outage;
         let is_extensible = |at_us| is_sound && !is_outage && can_extend(&plan, at_us);
-        self.parents.extend(is_extensible(plan.phases.main_ms * MS).then(|| Arc::clone(&plan)));
+        let awaits_save = candidate.strategy == Strategy::DelayedSave;
+        if !awaits_save && is_extensible(plan.phases.main_ms * MS) {
+            self.parents.push(Arc::clone(&plan));
+        }
         let start_us = plan.knobs.servers.reseeds.last().map_or(0, |reseed| reseed.at_us);
         let length_ms = plan.phases.main_ms - start_us / MS + run.plan.phases.recovery_ms;
         let cost = run.cost * 1_000 / length_ms.max(1);
@@ -389,6 +425,7 @@ impl<'h> Explorer<'h> {
                         signal: signal.clone(),
                         plan: None,
                         is_used: false,
+                        is_delayed: false,
                         restarts: 0,
                         runs: 0,
                         tries: 0,
@@ -399,6 +436,7 @@ impl<'h> Explorer<'h> {
             }
             let Some(seen) = self.signals.get_mut(&key) else { continue };
             seen.runs += 1;
+            seen.is_delayed |= awaits_save && follows_load(&plan, signal);
             let is_better = seen.plan.is_none() || seen.is_used || signal.at_us < seen.signal.at_us;
             if signal.kind != LogLine && is_better && is_extensible(signal.at_us) {
                 seen.is_used = false;

@@ -12,6 +12,7 @@
 mod cold_starts;
 mod confirmation;
 mod conflicts;
+mod delayed_saves;
 mod episode;
 mod explorer;
 mod findings;

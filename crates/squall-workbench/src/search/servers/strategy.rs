@@ -32,6 +32,8 @@ pub enum Strategy {
     Burst,
     /// A burst on servers that have not served any request yet.
     ColdStart,
+    /// A few requests and then a long wait, which shows the crash points of periodic saves.
+    DelayedSave,
 }
 
 /// A strategy, and the runs to which it is limited.
@@ -96,6 +98,7 @@ impl Strategy {
             Self::Conflict => "conflict",
             Self::Burst => "burst",
             Self::ColdStart => "cold-start",
+            Self::DelayedSave => "delayed-save",
         }
     }
 
