@@ -113,6 +113,26 @@ fn only_a_hunt_that_can_crash_an_application_waits_for_its_saves() {
     assert!(!awaits_save(|hunt| (hunt.has_check, hunt.is_brief) = (true, true)));
 }
 
+#[test]
+fn the_first_burst_has_few_requests_if_time_is_short() {
+    let mut hunt = ServerHunt::default();
+    hunt.has_operations = true;
+    let size_of_first_burst = |deadline| {
+        let mut size = 0;
+        let limits = Limits::new(0..1, deadline, 1);
+        hunt.search(&Fake, &limits, &AtomicBool::new(false), &mut |result| {
+            size = result.run.plan.ops.to - result.run.plan.ops.from;
+        })
+        .unwrap();
+        size
+    };
+
+    #[allow(clippy::disallowed_methods, reason = "a deadline is real time")]
+    let deadline = std::time::Instant::now();
+    assert_eq!(size_of_first_burst(Some(deadline)), 8);
+    assert!(size_of_first_burst(None) >= 300);
+}
+
 /// Runs in real time, and is interrupted after its operations have succeeded.
 struct Interrupted(AtomicBool);
 

@@ -9,6 +9,7 @@
 //!
 //! Nothing here knows a protocol or a product.
 
+mod burst_sizes;
 mod cold_starts;
 mod confirmation;
 mod conflicts;

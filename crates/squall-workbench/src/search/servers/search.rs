@@ -7,6 +7,7 @@ use squall_history::Kind;
 use squall_terminal::exit::Failure;
 use squall_world::real::{CHECK_CRASHED, DRIVER_RUNS, REFUSES_WRITES, REJECTED_WRITES, TEST_ERROR};
 
+use super::burst_sizes::BurstSizes;
 use super::confirmation::compare_without_faults;
 use super::explorer::{Coverage, Explorer};
 use super::strategy::{BLOCK_RUNS, Strategy};
@@ -92,7 +93,8 @@ impl SearchedRun {
 
 impl ServerHunt {
     /// Passes runs to `each` in order, until one fails or a limit is reached. With a repeatable
-    /// executor, the runs do not depend on the number of threads.
+    /// executor, the runs do not depend on the number of threads, unless a deadline shortens
+    /// bursts.
     ///
     /// # Errors
     /// Fails if the executor does.
@@ -147,6 +149,7 @@ impl ServerHunt {
     ) -> Result<(), Failure> {
         let is_late = || limits.deadline.is_some_and(|deadline| now() > deadline);
         let mut explorer = Explorer::new(self, executor);
+        let sizes = BurstSizes::new(self, executor, limits.deadline);
         let mut first = limits.runs.start;
         let mut is_over = false;
         while first < limits.runs.end && !is_over && !stop.load(Ordering::Relaxed) {
@@ -155,7 +158,7 @@ impl ServerHunt {
             let end = end.min(first.saturating_add(explorer.lookahead()));
             let candidates: Vec<_> = (first..end).map(|it| explorer.candidate(it)).collect();
             let run = |job: &Job<'_>| {
-                let result = self.judge(executor, first + job.number, &candidates[job.index()])?;
+                let result = sizes.judge(first + job.number, &candidates[job.index()])?;
                 if self.ends_search(&result.run) || is_late() {
                     job.cancel_later_jobs();
                 }
@@ -164,7 +167,10 @@ impl ServerHunt {
             };
             WorkerPool::new(0..end - first, limits.jobs, stop).run(run, |finished| {
                 let Some((index, result)) = finished else { return };
-                explorer.learn(&candidates[index], &result.run);
+                // The signals of a shortened burst do not belong to its candidate's plan.
+                if result.run.plan.ops.from == candidates[index].plan.ops.from {
+                    explorer.learn(&candidates[index], &result.run);
+                }
                 is_over |= self.ends_search(&result.run) || is_late();
                 let strategy = candidates[index].strategy;
                 each(SearchedRun { coverage: explorer.coverage, strategy, ..result });
@@ -174,7 +180,7 @@ impl ServerHunt {
         Ok(())
     }
 
-    fn ends_search(&self, run: &ServerRun) -> bool {
+    pub(super) fn ends_search(&self, run: &ServerRun) -> bool {
         run.has_error_in_test()
             || run.has_failed() && !self.keeps_going && self.find_acceptance(run).is_none()
     }
