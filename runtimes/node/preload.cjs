@@ -38,6 +38,9 @@ const syncLog = parts.includes("course-hooks") && process.env.SQUALL_SYNC_LOG;
 if (syncLog || parts.includes("file-hooks")) require("./hooks/write_file.cjs").install();
 if (syncLog) require("./hooks/syncs.cjs").install(syncLog);
 if (parts.includes("file-hooks")) require("./hooks/checkpoints.cjs").install();
+if (parts.includes("file-hooks") && process.env.SQUALL_NATIVE_WRITES) {
+  require("./hooks/native_writes.cjs").install(parts.includes("shim"));
+}
 if (parts.includes("shim")) require("./shim/index.cjs");
 if (parts.includes("service")) require("./service/index.cjs");
 // npm has no shim. It passes the channel and the settings on to the server that it starts.

@@ -70,6 +70,8 @@ def install():
         load("squall_hooks.virtual_syncs", caches_bytecode=True).install()
     if "file-hooks" in PARTS:
         load("squall_hooks.checkpoints").install()
+    if "file-hooks" in PARTS and os.environ.get("SQUALL_NATIVE_WRITES"):
+        load("squall_hooks.native_writes").install()
     if "course-hooks" in PARTS:
         install_course_hooks()
     if "debugger" in PARTS and os.environ.get("SQUALL_DEBUGGER"):

@@ -7,6 +7,7 @@ pub const LOADER: &[File] = &embed!["node":
     "hooks/checkpoints.cjs",
     "hooks/debugger.cjs",
     "hooks/hook.cjs",
+    "hooks/native_writes.cjs",
     "hooks/syncs.cjs",
     "hooks/virtual_syncs.cjs",
     "hooks/write_file.cjs",

@@ -8,6 +8,7 @@ pub const LOADER: &[File] = &embed!["python":
     "squall_hooks/__init__.py",
     "squall_hooks/checkpoints.py",
     "squall_hooks/debugger.py",
+    "squall_hooks/native_writes.py",
     "squall_hooks/preemption.py",
     "squall_hooks/syncs.py",
     "squall_service/__init__.py",

@@ -51,15 +51,16 @@ function writePendingMark() {
 }
 
 /** Returns whether squall wants copies in this step. @param {boolean} isAsynchronous */
-function checkpoint(isAsynchronous) {
+function checkpoint(isAsynchronous, copiesMax = COPIES_MAX) {
   writePendingMark();
   const data = String(process.env.SQUALL_DATA);
   const copies = `${data}.checkpoints`;
   if (!existsSync(copies)) return false;
 
   const count = readdirSync(copies).length;
+  if (count >= copiesMax) return true;
   try {
-    if (count < COPIES_MAX) copyTree(data, `${copies}/partial`);
+    copyTree(data, `${copies}/partial`);
     renameSync(`${copies}/partial`, `${copies}/${count}`);
     if (!hasMarks) return true;
     syncs?.recordCheckpoint(data);
@@ -115,4 +116,4 @@ function install() {
   if (hasMarks) watchHandlesAndSyncs();
 }
 
-module.exports = { install };
+module.exports = { COPIES_MAX, checkpoint, install };

@@ -130,6 +130,7 @@ function writeAtEndOfTurn(text) {
   heldOutput += text;
   const endsTurn = text.includes(END_OF_TURN);
   if (endsTurn || heldOutput.length > HELD_OUTPUT_MAX) flush();
+  Reflect.get(process, Symbol.for("squall.afterOutput"))?.(text);
   if (endsTurn && !isStarting) process.nextTick(serveTurn);
   return true;
 }

@@ -30,6 +30,7 @@ function write(bytes) {
   unsent.push(bytes);
   unsentBytes += bytes.length;
   if (unsentBytes > CHUNK_BYTES && bytes.at(-1) === NEWLINE) send("");
+  Reflect.get(process, Symbol.for("squall.afterOutput"))?.(bytes);
 }
 
 /** Writes the program's complete lines, and then `text`. @param {string} text */

@@ -49,10 +49,10 @@ def mark(data: str) -> None:
         posix.write(1, MARK)
 
 
-def checkpoint() -> None:
+def checkpoint(copies_max: int = COPIES_MAX) -> None:
     data = os.environ.get("SQUALL_DATA", "")
     copies = data + ".checkpoints"
-    if posix.access(copies, os.F_OK) and (count := len(posix.listdir(copies))) < COPIES_MAX:
+    if posix.access(copies, os.F_OK) and (count := len(posix.listdir(copies))) < copies_max:
         # A shim switches threads from its profile function, and another thread might write.
         profile = sys.getprofile()
         sys.setprofile(None)

@@ -16,11 +16,12 @@ from .builtin import Builtin
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable
     from typing import Any
 
 STREAM_FILES = {0: 0, 1: 1, "/dev/stdin": 0, "/dev/stdout": 1}
 
+after_write: Callable[[Any], None] | None = None  # set by `squall_hooks.native_writes`
 _real_select, _real_open = select.select, builtins.open
 
 
@@ -41,6 +42,8 @@ def write(descriptor: int, data: Any) -> int:
     channel.stdout.extend(data)
     if len(channel.stdout) > channel.CHUNK_BYTES and channel.stdout.endswith(b"\n"):
         channel.send()
+    if after_write:
+        after_write(data)
     return len(data)
 
 

@@ -147,6 +147,16 @@ def return_from_builtin(caller: FrameType) -> None:
             sys.setprofile(_preempt)
 
 
+def call_without_switches(function: Callable, *args: Any) -> None:
+    """Calls a hook that must not be preempted, although its file counts as the program's."""
+    profile = sys.getprofile()
+    sys.setprofile(None)
+    try:
+        function(*args)
+    finally:
+        sys.setprofile(profile)
+
+
 def _is_of_program(frame: FrameType) -> bool:
     return not frame.f_code.co_filename.startswith(LIBRARY_FOLDERS)
 

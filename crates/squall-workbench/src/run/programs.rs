@@ -227,6 +227,7 @@ pub(super) fn process_spec_with_env(
     let mut spec =
         shim::prepare_launch_with(spec, LaunchMode::from_plan(plan), has_hooks, &plan.nodes)?;
     shim::file_hooks::request_marks(&mut spec, plan);
+    shim::file_hooks::request_native_writes(&mut spec, plan);
     report_syncs(&mut spec, plan)?;
     Ok(Some(spec))
 }

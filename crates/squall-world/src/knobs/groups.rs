@@ -43,6 +43,8 @@ pub struct NodeKnobs {
     pub race_detector: bool,
     /// Whether programs get the file hooks although no event needs them yet.
     pub file_hooks: bool,
+    /// Whether the file hooks also copy the data after each message and before each SQL statement.
+    pub native_writes: bool,
     /// The number of replicas in the `lww-kv` service.
     pub lww_replicas: Option<u64>,
     /// The number of nodes that have a twin. The twins are the last nodes.

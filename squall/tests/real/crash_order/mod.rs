@@ -33,6 +33,16 @@ impl Set {
         set
     }
 
+    fn in_sqlite(language: &Language) -> Self {
+        let (program, source) = match language.name {
+            "python" => ("set.py", include_str!("sqlite_set.py")),
+            _ => ("set.js", include_str!("sqlite_set.js")),
+        };
+        let set = Self { shell: Shell::new(), program };
+        set.install(program, source);
+        set
+    }
+
     fn install(&self, name: &str, text: &str) {
         fs::write(self.shell.path(name), text).unwrap();
         fs::set_permissions(self.shell.path(name), fs::Permissions::from_mode(0o755)).unwrap();
@@ -86,6 +96,28 @@ fn a_reply_that_has_not_left_the_process_is_safe(language: &Language) {
     }
 }
 test_each_language!(a_reply_that_has_not_left_the_process_is_safe);
+
+fn kill_around_sqlite(language: &Language) {
+    let set = Set::in_sqlite(language);
+    let flags = format!("{KILLS} --no-shrink --time-limit 2 --rate 10");
+    for steps in ["reply insert", "begin insert reply commit", "clear refill reply"] {
+        assert_eq!(set.assert_loses_data(&flags, steps), ["kill-between-writes"], "{steps}");
+    }
+
+    let verdict = set.assert_holds(&flags, "begin clear refill commit reply");
+    assert!(!verdict["gaps"].to_string().contains("may miss"), "{verdict}");
+}
+
+#[test]
+fn a_kill_before_an_sqlite_commit_loses_data_in_python() {
+    kill_around_sqlite(&crate::languages::PYTHON);
+}
+
+#[test]
+#[ignore = "needs Node.js"]
+fn a_kill_before_an_sqlite_commit_loses_data_in_javascript() {
+    kill_around_sqlite(&crate::languages::JAVASCRIPT);
+}
 
 /// Without its environment, a script cannot load its shim, and so runs on the layer.
 #[cfg(target_os = "linux")]
@@ -157,13 +189,8 @@ fn a_pass_names_the_crashes_that_could_not_happen() {
         .assert_code(0)
         .assert_stdout_contains("no kill came within a handler");
 
-    let source = set.shell.read("set.py");
-    for (addition, gap) in [
-        ("open(LOG + '.spare', 'wb').truncate(2 << 20)", "once the data exceeds 1 MiB"),
-        ("import sqlite3", "may miss the writes to log"),
-    ] {
-        set.install("set.py", &source.replace("log.seek(0)", &format!("{addition}\nlog.seek(0)")));
-        let verdict = set.assert_holds(&format!("{KILLS} --time-limit 1"), "append reply");
-        assert!(verdict["gaps"].to_string().contains(gap), "{verdict}");
-    }
+    let addition = "open(LOG + '.spare', 'wb').truncate(2 << 20)\nlog.seek(0)";
+    set.install("set.py", &set.shell.read("set.py").replace("log.seek(0)", addition));
+    let verdict = set.assert_holds(&format!("{KILLS} --time-limit 1"), "append reply");
+    assert!(verdict["gaps"].to_string().contains("once the data exceeds 1 MiB"), "{verdict}");
 }

@@ -7,6 +7,11 @@
 use squall_world::faults::Fault;
 use squall_world::{ClockKind, MARKS_VARIABLE, Plan, ProcessSpec};
 
+use super::scripts;
+
+/// The environment variable that loads `native_writes.py` or `native_writes.cjs`.
+const NATIVE_WRITES_VARIABLE: &str = "SQUALL_NATIVE_WRITES";
+
 /// The functions of package `os` that change files, each with its source file.
 pub(super) const GO_FUNCTIONS: &[(&str, &str)] = &[
     ("os/file.go", "func OpenFile("),
@@ -38,4 +43,16 @@ pub(crate) fn request_marks(spec: &mut ProcessSpec, plan: &Plan) {
     if plan.marks_checkpoints() && are_needed(plan) {
         spec.env.push((MARKS_VARIABLE.into(), "1".into()));
     }
+}
+
+/// Makes the hooks add checkpoints around the writes that bypass them, if the plan asks for that.
+pub(crate) fn request_native_writes(spec: &mut ProcessSpec, plan: &Plan) {
+    if plan.knobs.nodes.native_writes && are_needed(plan) {
+        spec.env.push((NATIVE_WRITES_VARIABLE.into(), "1".into()));
+    }
+}
+
+/// Returns whether a prepared program is known to have hooks for the knob `native_writes`.
+pub(crate) fn can_watch_native_writes(spec: &ProcessSpec) -> bool {
+    scripts::is_interpreted(&spec.program)
 }

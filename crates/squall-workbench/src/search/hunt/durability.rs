@@ -1,5 +1,5 @@
 //! Decides whether the kills of a hunt also discard a program's unsynced writes, and finds the
-//! writes that they cannot interrupt.
+//! writes that bypass the file hooks.
 
 use std::fs;
 use std::path::Path;
@@ -12,11 +12,21 @@ use crate::plan::RunError;
 use crate::plan::settings::Setting;
 use crate::run::programs::process_spec;
 use crate::run::runner::is_debug_log;
-use crate::run::shim::layer;
+use crate::run::shim::{file_hooks, layer};
 use crate::run::sync_log::{self, PowerLoss};
 use crate::search::hunt::Depth;
 
 /// How programs treat their files in a run without faults.
+#[derive(Debug, Default)]
+pub(super) struct FileUsage {
+    pub(super) sync_usage: SyncUsage,
+    /// Whether the plans need the knob `native_writes`.
+    pub(super) has_native_writes: bool,
+    /// See [`Hunt::hidden_writes`].
+    hidden_writes: Option<String>,
+}
+
+/// The syncs that the hooks have seen.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) enum SyncUsage {
     /// The hooks cannot see their syncs, or the hunt has no use for them.
@@ -33,7 +43,7 @@ impl Hunt {
     /// Returns a file that the programs write, if they were seen to sync nothing.
     #[must_use]
     pub fn unsynced_file(&self) -> Option<&str> {
-        match &self.sync_usage {
+        match &self.files.sync_usage {
             SyncUsage::NeverSynced(name) => Some(name),
             SyncUsage::Unknown | SyncUsage::Synced => None,
         }
@@ -42,14 +52,14 @@ impl Hunt {
     /// Returns whether some kills also discard the programs' unsynced writes.
     #[must_use]
     pub fn has_power_loss(&self) -> bool {
-        self.sync_usage == SyncUsage::Synced || self.settings.loses_power()
+        self.files.sync_usage == SyncUsage::Synced || self.settings.loses_power()
     }
 
     /// Returns which of the programs' writes a kill cannot interrupt, as the end of a sentence
     /// about kills, if a run without faults has shown any.
     #[must_use]
     pub fn hidden_writes(&self) -> Option<&str> {
-        self.hidden_writes.as_deref()
+        self.files.hidden_writes.as_deref()
     }
 
     /// Returns whether any program syncs a file in a run without faults.
@@ -65,12 +75,11 @@ impl Hunt {
         Ok(plan.nodes.iter().any(|node| sync_log::has_own_syncs(&dir.join("data").join(node))))
     }
 
-    /// Performs a run without faults, in which the programs log their syncs. Returns how they sync,
-    /// and the result of [`Self::hidden_writes`].
-    pub(super) fn observe_files(&self) -> Result<(SyncUsage, Option<String>), RunError> {
+    /// Performs a run without faults, in which the programs log their syncs.
+    pub(super) fn observe_files(&self) -> Result<FileUsage, RunError> {
         let has_hooks = self.faults.iter().any(|fault| fault.needs_file_hooks());
         if !has_hooks || !self.settings.has_program() || !self.uses_virtual_time() {
-            return Ok((SyncUsage::Unknown, None));
+            return Ok(FileUsage::default());
         }
 
         let plan = self.plan_that_logs_syncs();
@@ -78,9 +87,10 @@ impl Hunt {
         let report = runner.run(&plan, Bounds::WORKBENCH, World::run)?;
         let is_complete = report.end == End::Done && report.exits.is_empty();
         let Some(dir) = runner.pool_dir().filter(|_| is_complete) else {
-            return Ok((SyncUsage::Unknown, None));
+            return Ok(FileUsage::default());
         };
 
+        let is_full = self.depth == Depth::Full;
         let mut is_tracked = true;
         let mut has_syncs = false;
         let mut unsynced = Vec::new();
@@ -93,27 +103,29 @@ impl Hunt {
             hidden_writes = hidden_writes.or_else(|| checkpoint_obstacle(&data));
             has_syncs |= sync_log::has_own_syncs(&data);
 
-            let Ok(loss) = PowerLoss::apply(&data) else { return Ok((SyncUsage::Unknown, None)) };
+            let Ok(loss) = PowerLoss::apply(&data) else { return Ok(FileUsage::default()) };
             unsynced.extend(loss.truncated_files());
             let Some(file) = loss.untracked_file() else { continue };
             is_tracked = false;
 
             // The system-call layer sees every write, although it logs no sync.
-            if !process_spec(&plan, node, dir.as_ref())?.is_some_and(|spec| layer::runs(&spec)) {
+            let is_watched = process_spec(&plan, node, dir.as_ref())?.is_some_and(|spec| {
+                layer::runs(&spec) || is_full && file_hooks::can_watch_native_writes(&spec)
+            });
+            if !is_watched {
                 let text =
                     format!("may miss the writes to {file}, which can bypass squall's hooks");
                 hidden_writes.get_or_insert(text);
             }
         }
 
-        let adds_power_loss =
-            is_tracked && !self.settings.is_fixed(Setting::Faults) && self.depth == Depth::Full;
-        let usage = match unsynced.into_iter().find(|name| !is_debug_log(name)) {
-            _ if !adds_power_loss => SyncUsage::Unknown,
+        let may_add_faults = is_full && !self.settings.is_fixed(Setting::Faults);
+        let sync_usage = match unsynced.into_iter().find(|name| !is_debug_log(name)) {
+            _ if !is_tracked || !may_add_faults => SyncUsage::Unknown,
             Some(name) if !has_syncs => SyncUsage::NeverSynced(name),
             _ => SyncUsage::Synced,
         };
-        Ok((usage, hidden_writes))
+        Ok(FileUsage { sync_usage, has_native_writes: is_full && !is_tracked, hidden_writes })
     }
 
     fn plan_that_logs_syncs(&self) -> Arc<Plan> {

@@ -46,7 +46,7 @@ use squall_node::{Launcher, Random, draw_key};
 use squall_world::faults::{Fault, FaultKind};
 use squall_world::{Bounds, End, Finding, Plan, ProcessPool, Report, World};
 
-use self::durability::SyncUsage;
+use self::durability::FileUsage;
 use self::guide::Guide;
 use self::runs::run_until;
 use self::scope::RunScope;
@@ -106,8 +106,7 @@ pub struct Hunt {
     /// The guide of the last search, which the next one may continue.
     idle_guide: Mutex<Option<Guide>>,
     stores_data: bool,
-    sync_usage: SyncUsage,
-    hidden_writes: Option<String>,
+    files: FileUsage,
     uses_services: bool,
     /// The files in the nodes' data directories that were taken for debug logs.
     ignored_files: Vec<String>,
@@ -216,8 +215,7 @@ impl Hunt {
     ) -> Result<Self, RunError> {
         let mut hunt = Self {
             stores_data: settings.is_built_in(),
-            sync_usage: SyncUsage::Unknown,
-            hidden_writes: None,
+            files: FileUsage::default(),
             uses_services: false,
             ignored_files: Vec::new(),
             settings,
@@ -249,7 +247,7 @@ impl Hunt {
         plan.nodes
             .iter()
             .try_for_each(|node| process_spec(&plan, node, Path::new("")).map(drop))?;
-        (hunt.sync_usage, hunt.hidden_writes) = hunt.observe_files()?;
+        hunt.files = hunt.observe_files()?;
         Ok(hunt)
     }
 

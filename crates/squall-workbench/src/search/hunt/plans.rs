@@ -188,12 +188,13 @@ fn generate_plan(hunt: &Hunt, settings: &Settings, seed: u64, traffic: &TrafficS
         settings.has_program() && hunt.faults.iter().any(|fault| fault.waits_for_write());
     plan.knobs.hunt = true;
     plan.knobs.nodes.file_hooks |= has_hooks;
+    plan.knobs.nodes.native_writes |= hunt.files.has_native_writes;
     (node_profile(settings).intensify)(&mut plan.knobs.workload);
     if settings.has_program() {
         // A fork server cannot change Python's hash seed between runs.
         plan.knobs.nodes.hash_seed = u32::try_from(hunt.seed & u64::from(u32::MAX)).ok();
     }
-    if hunt.sync_usage == SyncUsage::Synced {
+    if hunt.files.sync_usage == SyncUsage::Synced {
         add_power_loss(&mut plan);
     }
     plan
