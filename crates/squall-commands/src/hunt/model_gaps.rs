@@ -24,7 +24,9 @@ pub(super) fn list(scope: &HuntScope, tally: &HuntTally) -> Vec<String> {
             gaps.push(format!("kills {why} (try --nemesis power)"));
         }
     }
-    if has(POWER) {
+
+    // Only the power losses that rely on the hooks can be partial.
+    if has(POWER) && !scope.keeps_file_names {
         gaps.push("a power loss never keeps a part of the unsynced data".to_owned());
     }
 

@@ -29,24 +29,32 @@ pub fn set_disk_factory(create: fn(&Path) -> io::Result<ProgramDisk>) {
 
 enum Disk {
     Layer(ProgramDisk),
-    /// The data directory of a program that logs its syncs.
-    Logged(PathBuf),
+    /// The disk of a program that logs its syncs.
+    Logged {
+        data: PathBuf,
+        /// The knob `partial_loss`.
+        is_loss_partial: bool,
+    },
 }
 
 impl Disk {
     fn follow_changes(&mut self) -> io::Result<()> {
         match self {
             Self::Layer(disk) => disk(false),
-            Self::Logged(_) => Ok(()),
+            Self::Logged { .. } => Ok(()),
         }
     }
 
-    fn crash(&mut self, loses_power: bool) -> io::Result<()> {
+    /// `power` has the key for the random draws, if the crash is a power loss.
+    fn crash(&mut self, power: Option<u64>) -> io::Result<()> {
         match self {
-            Self::Layer(disk) => disk(loses_power),
-            Self::Logged(data) => {
-                if loses_power {
-                    PowerLoss::apply(data)?;
+            Self::Layer(disk) => disk(power.is_some()),
+            Self::Logged { data, is_loss_partial } => {
+                if let Some(key) = power {
+                    match *is_loss_partial {
+                        true => PowerLoss::apply_partly(data, key)?,
+                        false => PowerLoss::apply(data)?,
+                    };
                 }
                 // The surviving data counts as durable from now on.
                 sync_log::clear(data)
@@ -100,7 +108,7 @@ pub(super) fn add_disk(
 
     let missing = || RunError::Environment("power loss needs the squall binary".to_owned());
     let disk = match knobs.nodes.sync_log {
-        true => Disk::Logged(data.to_owned()),
+        true => Disk::Logged { data: data.to_owned(), is_loss_partial: knobs.nodes.partial_loss },
         false => Disk::Layer(DISK_FACTORY.get().ok_or_else(missing)?(data).map_err(environment)?),
     };
     let name = plan.nodes[actor.index()].clone();
@@ -110,7 +118,7 @@ pub(super) fn add_disk(
 impl HostWithDisk {
     /// Returns the host if it may revert its files. The layer's disk would not notice that.
     fn revertible(&mut self) -> Option<&mut Box<dyn Host>> {
-        matches!(self.disk, Disk::Logged(_)).then_some(&mut self.inner)
+        matches!(self.disk, Disk::Logged { .. }).then_some(&mut self.inner)
     }
 
     fn end_run(&self, error: &io::Error, out: &mut Outputs) {
@@ -145,11 +153,11 @@ impl Host for HostWithDisk {
         out: &mut Outputs,
     ) -> Progress {
         let progress = self.inner.life(at, actor, change, out);
-        if let LifecycleChange::Kill { power } = change
-            && let Err(error) =
-                self.disk.crash(!mem::take(&mut self.is_log_stale) && power.is_some())
-        {
-            self.end_run(&error, out);
+        if let LifecycleChange::Kill { power } = change {
+            let power = if mem::take(&mut self.is_log_stale) { None } else { power };
+            if let Err(error) = self.disk.crash(power) {
+                self.end_run(&error, out);
+            }
         }
         progress
     }
@@ -184,7 +192,7 @@ impl Host for HostWithDisk {
         outputs: &mut Vec<Output>,
     ) -> Option<Interruption> {
         let interruption = self.revertible()?.interrupt_step(faults, outputs)?;
-        if let Disk::Logged(data) = &self.disk
+        if let Disk::Logged { data, .. } = &self.disk
             && interruption.replaced_files()
         {
             // With a log of other inodes, the power loss might discard synced data.

@@ -24,6 +24,7 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use squall_collections::{SortedMap, sort};
+use squall_node::Random;
 
 /// The environment variable that names the log.
 pub const VARIABLE: &str = "SQUALL_SYNC_LOG";
@@ -51,6 +52,16 @@ pub struct PowerLoss {
 impl PowerLoss {
     /// Truncates the files of a program that is not running.
     pub fn apply(data: &Path) -> io::Result<Self> {
+        Self::truncate(data, None)
+    }
+
+    /// Like [`Self::apply`], but each file keeps a random prefix of its unsynced bytes, as if the
+    /// operating system had begun to write them back.
+    pub(crate) fn apply_partly(data: &Path, key: u64) -> io::Result<Self> {
+        Self::truncate(data, Some(Random::new(key)))
+    }
+
+    fn truncate(data: &Path, mut writeback: Option<Random>) -> io::Result<Self> {
         let durable = read_log(data)?;
 
         let mut loss = Self::default();
@@ -59,8 +70,10 @@ impl PowerLoss {
             let name = path.strip_prefix(data).unwrap_or(&path).to_owned();
             match durable.get(&file.ino()).unwrap_or(&Durability::Unknown) {
                 Durability::Prefix(length) if *length < file.len() => {
-                    File::options().write(true).open(&path)?.set_len(*length)?;
-                    loss.truncated.push((name, file.len() - length));
+                    let unsynced = file.len() - length;
+                    let kept = writeback.as_mut().map_or(0, |random| random.below(unsynced));
+                    File::options().write(true).open(&path)?.set_len(length + kept)?;
+                    loss.truncated.push((name, unsynced - kept));
                 }
                 Durability::Unknown if file.len() > 0 => loss.untracked = Some(name),
                 _ => {}
@@ -240,6 +253,25 @@ mod tests {
         ] {
             assert_eq!(replay(log).get(&7).copied(), expected, "{log}");
         }
+    }
+
+    #[test]
+    fn a_partial_loss_keeps_the_synced_bytes_and_any_proper_prefix_of_the_others() {
+        let scratch = tempfile::tempdir().unwrap();
+        let data = scratch.path().join("n0");
+        let file = data.join("log");
+        fs::create_dir(&data).unwrap();
+
+        let mut is_seen = [false; 6];
+        for key in 0..64 {
+            fs::write(&file, "abcde").unwrap();
+            let inode = fs::metadata(&file).unwrap().ino();
+            fs::write(log_path(&data), format!("open {inode} 0\nsync {inode} 2\n")).unwrap();
+
+            PowerLoss::apply_partly(&data, key).unwrap();
+            is_seen[fs::read(&file).unwrap().len()] = true;
+        }
+        assert_eq!(is_seen, [false, false, true, true, true, false]);
     }
 
     #[test]

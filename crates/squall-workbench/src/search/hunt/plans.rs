@@ -53,6 +53,8 @@ const TINY_TIMEOUT_MS: u64 = REACTIVE_MAIN_MS;
 const DRAINING_TIMEOUT_MS: u64 = 3_000;
 /// If programs can lose power, they keep their unsynced writes in one of this many runs.
 const PLAIN_KILL_INTERVAL: u64 = 4;
+/// In one of this many other runs, a power loss keeps a part of the unsynced writes.
+const PARTIAL_LOSS_INTERVAL: u64 = 3;
 /// The length and the rate of the first run in real time.
 const PARTITION_RUN_MS: u64 = 5_000;
 const PARTITION_RUN_RATE: u64 = 20;
@@ -208,6 +210,7 @@ fn add_power_loss(plan: &mut Plan) {
     }
 
     plan.knobs.nodes.power = true;
+    plan.knobs.nodes.partial_loss = plan.seed.is_multiple_of(PARTIAL_LOSS_INTERVAL);
     let is_kill = |kind| matches!(kind, FaultKind::Kill | FaultKind::KillBetweenWrites);
     for kill in plan.events.iter_mut().filter(|event| is_kill(event.kind)) {
         kill.parameters.insert(POWER.to_owned(), true.into());
