@@ -37,7 +37,7 @@ pub(super) fn describe(scope: &HuntScope, tally: &HuntTally) -> String {
         names.retain(|name| faults::find(name).is_some_and(|it| it.family != Family::Crash));
     }
 
-    if scope.has_program && scope.keeps_file_names {
+    if scope.has_program && scope.keeps_file_names && !tally.strategies().contains_key(POWER) {
         parts.push("losing unsynced renames and overwrites (--nemesis\u{a0}power)".to_owned());
     }
 

@@ -218,7 +218,7 @@ fn parse_record(line: &str) -> Option<(&str, u64, u64)> {
 }
 
 /// Returns the regular files below a directory, in order. Follows no symbolic link.
-fn list_files(root: &Path) -> io::Result<Vec<PathBuf>> {
+pub(crate) fn list_files(root: &Path) -> io::Result<Vec<PathBuf>> {
     let mut files = Vec::new();
     let mut directories = vec![root.to_owned()];
     while let Some(directory) = directories.pop() {

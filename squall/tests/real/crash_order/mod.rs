@@ -119,6 +119,27 @@ fn a_kill_before_an_sqlite_commit_loses_data_in_javascript() {
     kill_around_sqlite(&crate::languages::JAVASCRIPT);
 }
 
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "slow: three hunts with runs on the layer"]
+fn a_default_hunt_cuts_the_power_of_sqlite_unless_it_never_syncs() {
+    let set = Set::in_sqlite(&crate::languages::PYTHON);
+    let source = set.shell.read("set.py");
+    let hunt = |synchronous: &str| {
+        set.install("set.py", &source.replace("EXTRA", synchronous));
+        set.hunt("--no-shrink --time-limit 2 --rate 10", 34, "insert reply")
+    };
+
+    // `FULL` does not sync the removal of the journal, which then undoes the latest commit.
+    finding(&hunt("FULL"));
+    assert!(set.shell.read("store/latest/trace.jsonl").contains(r#""power":true"#));
+
+    for (synchronous, loses_power) in [("EXTRA", true), ("OFF", false)] {
+        let verdict = hunt(synchronous).assert_code(0).verdict();
+        assert_eq!(verdict["faults"]["power"].is_u64(), loses_power, "{verdict}");
+    }
+}
+
 /// Without its environment, a script cannot load its shim, and so runs on the layer.
 #[cfg(target_os = "linux")]
 fn hunt_on_the_layer(language: &Language) {

@@ -3,13 +3,14 @@
 
 use std::fs;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use squall_world::{Bounds, CHECKPOINT_BYTES_MAX, End, Plan, World};
 
-use super::Hunt;
+use super::{Hunt, plans};
 use crate::plan::RunError;
 use crate::plan::settings::Setting;
+use crate::run::clock::{describe_real_clock_use, findings};
 use crate::run::programs::process_spec;
 use crate::run::runner::is_debug_log;
 use crate::run::shim::{file_hooks, layer};
@@ -24,6 +25,21 @@ pub(super) struct FileUsage {
     pub(super) has_native_writes: bool,
     /// See [`Hunt::hidden_writes`].
     hidden_writes: Option<String>,
+    layer_power: LayerPower,
+    /// The result of [`Hunt::try_power_on_layer`], which short hunts do not need.
+    passes_layer_trial: OnceLock<bool>,
+}
+
+/// Whether some runs lose power on the system-call layer. Unlike the hooks, it sees the syncs of
+/// native code, and can undo a rename or an overwrite.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum LayerPower {
+    #[default]
+    Unwanted,
+    /// The hooks have seen the programs sync.
+    Wanted,
+    /// The hooks cannot see whether they do.
+    WantedIfSynced,
 }
 
 /// The syncs that the hooks have seen.
@@ -60,6 +76,37 @@ impl Hunt {
     #[must_use]
     pub fn hidden_writes(&self) -> Option<&str> {
         self.files.hidden_writes.as_deref()
+    }
+
+    /// Returns whether some runs lose power on the system-call layer. The first call may perform a
+    /// trial run.
+    pub(super) fn loses_power_on_layer(&self) -> bool {
+        self.files.layer_power != LayerPower::Unwanted
+            && squall_layer::executable().is_ok()
+            && *self.files.passes_layer_trial.get_or_init(|| self.try_power_on_layer())
+    }
+
+    /// Returns whether the programs run on the layer, and are meant to survive a power loss. If
+    /// they cannot run there, the hunt goes on without it, and the report lists what it left out.
+    fn try_power_on_layer(&self) -> bool {
+        let plan = Arc::new(plans::power_trial_plan(self));
+        let runner = self.new_runner(false);
+        let Ok(report) = runner.run(&plan, Bounds::WORKBENCH, World::run) else { return false };
+        let is_complete = report.end == End::Done && report.exits.is_empty();
+        if !is_complete || describe_real_clock_use(findings(&report)).is_some() {
+            return false;
+        }
+        if self.files.layer_power == LayerPower::Wanted {
+            return true;
+        }
+
+        // The run has ended with a power loss, so only synced data is left.
+        let Some(dir) = runner.pool_dir() else { return false };
+        let names = runner.stored_files();
+        plan.nodes.iter().any(|node| {
+            let data = dir.join("data").join(node);
+            names.iter().any(|name| has_contents(&data.join(name)))
+        })
     }
 
     /// Returns whether any program syncs a file in a run without faults.
@@ -125,7 +172,20 @@ impl Hunt {
             Some(name) if !has_syncs => SyncUsage::NeverSynced(name),
             _ => SyncUsage::Synced,
         };
-        Ok(FileUsage { sync_usage, has_native_writes: is_full && !is_tracked, hidden_writes })
+        let layer_power = if may_add_faults && has_syncs {
+            LayerPower::Wanted
+        } else if may_add_faults && !is_tracked {
+            LayerPower::WantedIfSynced
+        } else {
+            LayerPower::Unwanted
+        };
+        Ok(FileUsage {
+            sync_usage,
+            has_native_writes: is_full && !is_tracked,
+            hidden_writes,
+            layer_power,
+            passes_layer_trial: OnceLock::new(),
+        })
     }
 
     fn plan_that_logs_syncs(&self) -> Arc<Plan> {
@@ -133,6 +193,15 @@ impl Hunt {
         plan.knobs.nodes.sync_log = true;
         Arc::new(plan)
     }
+}
+
+/// Returns whether a path is a file that is not empty, or a directory with such a file below it.
+fn has_contents(path: &Path) -> bool {
+    let is_filled = |file: &Path| {
+        fs::symlink_metadata(file).is_ok_and(|metadata| metadata.is_file() && metadata.len() > 0)
+    };
+    is_filled(path)
+        || sync_log::list_files(path).is_ok_and(|files| files.iter().any(|file| is_filled(file)))
 }
 
 /// Returns why a data directory gets no checkpoints, as the end of a sentence about kills.

@@ -55,6 +55,10 @@ const DRAINING_TIMEOUT_MS: u64 = 3_000;
 const PLAIN_KILL_INTERVAL: u64 = 4;
 /// In one of this many other runs, a power loss keeps a part of the unsynced writes.
 const PARTIAL_LOSS_INTERVAL: u64 = 3;
+/// The length and the highest rate of a run that loses power on the system-call layer, where each
+/// restart is slow.
+const POWER_RUN_MS: u64 = 3_000;
+const POWER_RUN_RATE: u64 = 15;
 /// The length and the rate of the first run in real time.
 const PARTITION_RUN_MS: u64 = 5_000;
 const PARTITION_RUN_RATE: u64 = 20;
@@ -325,6 +329,46 @@ pub(super) fn partition_plan(hunt: &Hunt, seed: u64) -> Plan {
         settings.time_limit_ms = PARTITION_RUN_MS.max(profile.seconds[0] * 1_000);
     }
     generate_plan(hunt, &settings, seed, &TrafficSummary::default())
+}
+
+/// Returns a short plan on the system-call layer, whose only faults are power losses.
+pub(super) fn power_plan(hunt: &Hunt, seed: u64) -> Plan {
+    let mut settings = power_settings(hunt);
+    settings.faults.extend(hunt.faults.iter().filter(|fault| fault.kind == FaultKind::Kill));
+    let mut plan = plan_with(&settings, seed, hunt.clock, &hunt.traffic);
+    plan.knobs.hunt = true;
+    plan
+}
+
+/// Returns a plan on the system-call layer that ends while all nodes are without power.
+pub(super) fn power_trial_plan(hunt: &Hunt) -> Plan {
+    let settings = Settings { time_limit_ms: POWER_RUN_MS, ..power_settings(hunt) };
+    let mut plan = plan_with(&settings, 0, hunt.clock, &TrafficSummary::default());
+    plan.knobs.hunt = true;
+    plan.knobs.clients.safety_only = true;
+
+    let length_us = POWER_RUN_MS * 1_000;
+    let kill = EventPlan::at(FaultKind::Kill, length_us - length_us / 10, length_us);
+    let parameters = json!({ "kind": "all", "nodes": plan.nodes, "power": true });
+    plan.events = vec![fault_event(1, kill, parameters)];
+    plan
+}
+
+fn power_settings(hunt: &Hunt) -> Settings {
+    let mut settings = settings_for_size(&RunScope::whole(hunt), CLUSTER_SIZES[0], 1);
+    let profile = node_profile(&settings);
+    if !hunt.settings.is_fixed(Setting::Rate) {
+        let highest = profile.rates.iter().max().copied().unwrap_or(POWER_RUN_RATE);
+        settings.rate_millionths = POWER_RUN_RATE.min(highest) * 1_000_000;
+    }
+    if !hunt.settings.is_fixed(Setting::TimeLimit) {
+        settings.time_limit_ms = POWER_RUN_MS.max(profile.seconds[0] * 1_000);
+    }
+
+    settings.knobs.nodes.shim = true;
+    settings.knobs.nodes.layer = true;
+    settings.knobs.nodes.power = true;
+    settings
 }
 
 pub(super) fn stress_plan(hunt: &Hunt) -> Plan {

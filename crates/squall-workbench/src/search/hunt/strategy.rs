@@ -7,7 +7,7 @@
 use std::sync::LazyLock;
 
 use self::Strategy::{
-    Branch, Handover, LongHistory, Reactive, Recovery, Scheduled, Services, Tiny,
+    Branch, Handover, LongHistory, Power, Reactive, Recovery, Scheduled, Services, Tiny,
 };
 use super::guide::SEED_RUNS;
 use super::scope::{CHALLENGE_RUNS, RunScope};
@@ -59,6 +59,7 @@ pub(super) enum Strategy {
     Recovery,
     LongHistory,
     Services,
+    Power,
     Tiny,
 }
 
@@ -73,6 +74,7 @@ impl Strategy {
             Recovery => "recovery",
             LongHistory => "long-history",
             Services => "services",
+            Power => "power",
             Tiny => "tiny",
         }
     }
@@ -98,6 +100,12 @@ impl Strategy {
             return Some(Services);
         }
 
+        // A run on the layer is slow, and a missing sync rarely needs luck, so the gaps double.
+        let is_power_run = number > CHALLENGE_RUNS && (number - 1).is_power_of_two();
+        if is_power_run && Power.applies(scope) {
+            return Some(Power);
+        }
+
         let offset = number.checked_sub(SEED_RUNS)?;
         let block = offset / BLOCK_RUNS;
         let position = offset % BLOCK_RUNS;
@@ -118,6 +126,7 @@ impl Strategy {
             Recovery => may_direct && scope.allows(FaultKind::Kill),
             LongHistory => may_direct,
             Services => scope.faults.iter().any(|fault| fault.affects_services()),
+            Power => scope.allows(FaultKind::Kill) && scope.hunt.loses_power_on_layer(),
             Tiny => plans::may_walk(scope),
         }
     }
