@@ -7,6 +7,8 @@ use hyper::header::HeaderValue;
 use serde_json::Value;
 use squall_collections::{SortedMap, SortedSet};
 use squall_config::{Entry, Error, template};
+use squall_node::Refusal;
+use squall_terminal::suggestions::unknown_name_message;
 use squall_world::operations::{ArgumentSpec, OperationSpec};
 
 use super::HttpClient;
@@ -134,11 +136,25 @@ pub(super) struct Routes {
     /// The value of each placeholder `env.NAME`.
     pub(super) variables: SortedMap<String, String>,
     /// `None` if the clients keep no cookies.
-    pub(super) browsers: Option<Browsers>,
+    browsers: Option<Browsers>,
+    /// The browsers of each named account.
+    accounts: SortedMap<String, Browsers>,
     long_integers: Arc<LongIntegers>,
 }
 
 impl Routes {
+    /// Returns the browsers that send a route's requests, unless the clients keep no cookies.
+    pub(super) fn browsers_for(&self, route: &Route) -> Option<&Browsers> {
+        match &route.account {
+            Some(name) => Some(self.accounts.get(name).expect("the account has been checked")),
+            None => self.browsers.as_ref(),
+        }
+    }
+
+    fn all_browsers(&self) -> impl Iterator<Item = &Browsers> {
+        self.browsers.iter().chain(self.accounts.values())
+    }
+
     pub(super) fn new_client(&self, target: Target) -> HttpClient {
         HttpClient::with_long_integers(target, Arc::clone(&self.long_integers))
     }
@@ -161,19 +177,30 @@ impl Protocol for Mapping {
     }
 
     fn has_login(&self) -> bool {
-        self.routes.browsers.as_ref().is_some_and(Browsers::has_login)
+        self.routes.all_browsers().any(Browsers::has_login)
     }
 
     fn log_in(&self, target: Target, index: usize) -> Pending<'_, ()> {
         Box::pin(async move {
             let Some(browsers) = &self.routes.browsers else { return Ok(()) };
-            browsers.prepare_profile(index, target.node);
-            Tab::new(browsers, &mut self.routes.new_client(target), index).log_in().await
+            let node = target.node;
+            let mut http = self.routes.new_client(target);
+            browsers.prepare_profile(index, node);
+            Tab::new(browsers, &mut http, index).log_in().await?;
+
+            for (name, account) in &self.routes.accounts {
+                account.prepare_profile(index, node);
+                Tab::new(account, &mut http, index).log_in().await.map_err(|error| Refusal {
+                    code: error.code,
+                    text: format!("account {name}: {}", error.text),
+                })?;
+            }
+            Ok(())
         })
     }
 
     fn release_client(&self, client: &str) {
-        if let Some(browsers) = &self.routes.browsers {
+        for browsers in self.routes.all_browsers() {
             browsers.release_profile(client);
         }
     }
@@ -261,6 +288,10 @@ fn configure_routes(
     table.check_known_keys(&functions.iter().map(|function| function.name).collect::<Vec<_>>())?;
     let mut references = References { has_users: browser.is_some(), ..References::default() };
     let settings = browser.map(|table| Settings::parse(table, &mut references)).transpose()?;
+    let named = match settings.as_ref().zip(browser) {
+        Some((settings, browser)) => settings.parse_accounts(browser, &mut references)?,
+        None => Vec::new(),
+    };
 
     let mut by_type = SortedMap::new();
     let mut optional_fields = Vec::new();
@@ -274,6 +305,7 @@ fn configure_routes(
         };
         let route = Route::parse(entry, function, &mut references)?;
         check_route(entry, function, &route)?;
+        check_account(entry, &named)?;
         let passed = function.optional_inputs.iter().map(|name| (*name).to_owned());
         optional_fields.extend(passed.filter(|name| route.placeholders.contains(name)));
         by_type.insert(name.to_owned(), route);
@@ -285,9 +317,32 @@ fn configure_routes(
     let is_browser =
         settings.is_some() || !references.earlier.is_empty() || by_type.values().any(has_form);
     let variables = references.variables.clone();
+    let references = Arc::new(references);
+    let mut accounts = SortedMap::new();
+    for (name, account) in named {
+        accounts.insert(name, Browsers::new(account, Arc::clone(&references)));
+    }
     let browsers = is_browser.then(|| Browsers::new(settings.unwrap_or_default(), references));
-    let routes = Arc::new(Routes { by_type, variables, browsers, long_integers: Arc::default() });
-    Ok(Box::new(Mapping { routes, optional_fields }))
+
+    let routes = Routes { by_type, variables, browsers, accounts, long_integers: Arc::default() };
+    Ok(Box::new(Mapping { routes: Arc::new(routes), optional_fields }))
+}
+
+/// Checks that a route's `account`, if it has one, is among the named accounts.
+fn check_account(route: &Entry, accounts: &[(String, Settings)]) -> Result<(), Error> {
+    let Some(entry) = route.get("account") else { return Ok(()) };
+    let name = entry.text()?;
+    let known = Vec::from_iter(accounts.iter().map(|(known, _)| known.as_str()));
+    if known.contains(&name.as_str()) {
+        return Ok(());
+    }
+
+    let text = if known.is_empty() {
+        format!("unknown account {name}; define it in a table [browser.accounts.{name}]")
+    } else {
+        unknown_name_message("account", &name, &known)
+    };
+    Err(entry.error(text))
 }
 
 /// Checks that a route passes on the request's fields, and can succeed.

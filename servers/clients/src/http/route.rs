@@ -21,7 +21,7 @@ pub(super) const STRING_SUFFIX: &str = ".text";
 pub(super) const USER: &str = "user";
 pub(super) const COOKIE_PREFIX: &str = "cookie.";
 const VARIABLE_PREFIX: &str = "env.";
-const KEYS: [&str; 6] = ["ask", "body", "text", "form", "page", "headers"];
+const KEYS: [&str; 7] = ["ask", "body", "text", "form", "page", "headers", "account"];
 
 /// The mapping of one request type, or a step of a login.
 pub(super) struct Route {
@@ -29,6 +29,8 @@ pub(super) struct Route {
     pub(super) path: String,
     /// The path of a page to load first, whose form supplies the hidden fields.
     pub(super) page: Option<String>,
+    /// The name of the account that sends it, unless each client's own does.
+    pub(super) account: Option<String>,
     pub(super) headers: Vec<(HeaderName, String)>,
     pub(super) body: BodyTemplate,
     pub(super) statuses: SortedMap<u16, Vec<StatusCase>>,
@@ -103,6 +105,7 @@ impl Route {
             method,
             path,
             page,
+            account: entry.get("account").map(Entry::text).transpose()?,
             headers: Vec::new(),
             body: BodyTemplate::Text(String::new()),
             statuses: SortedMap::new(),
@@ -117,7 +120,7 @@ impl Route {
                     route.statuses.insert(status, response::parse_cases(part, function)?);
                     continue;
                 }
-                ("ask" | "page", _) => {}
+                ("ask" | "page" | "account", _) => {}
                 ("body", _) => route.body = BodyTemplate::Json(part.json()),
                 ("text", _) => route.body = BodyTemplate::Text(part.text()?),
                 ("form", _) if entry.get("body").or(entry.get("text")).is_some() => {

@@ -51,7 +51,7 @@ impl MappedSession {
             fields[name] = value.as_str().into();
         }
 
-        let mut result = if let Some(browsers) = &routes.browsers {
+        let mut result = if let Some(browsers) = routes.browsers_for(route) {
             let profile = browsers.assign_profile(&self.http.target);
             let mut tab = Tab::new(browsers, &mut self.http, profile);
             let reply = tab.send(route, &fields).await;

@@ -87,6 +87,50 @@ fn each_client_can_sign_up_for_an_account_of_its_own() {
     );
 }
 
+/// Gives `create` and `show` to the only account that may send them in the mode `roles`.
+const ADMIN: [(&str, &str); 3] = [
+    (
+        "[operations]",
+        "[browser.accounts.admin]\n\
+         login = { page = '/door', form = { name = 'keeper', password = 'orchid-house' } }\n\
+         [operations]",
+    ),
+    ("create = { ask", "create = { account = 'admin', ask"),
+    ("show = { ask", "show = { account = 'admin', ask"),
+];
+
+#[test]
+fn an_operation_and_a_rules_read_are_sent_with_their_account() {
+    let shell = forum("roles", &ADMIN);
+    shell.run(TEST).assert_code(0);
+    assert!(!shell.read("store/latest/history.edn").contains("HTTP 403"));
+
+    let ended = forum("roles", &ADMIN[..1]).run(TEST);
+    assert_ne!(ended.code, Some(0), "{ended:#?}");
+}
+
+#[test]
+fn an_unknown_account_is_an_error_at_its_line() {
+    let misspelled = [ADMIN[0], ("create = { ask", "create = { account = 'admn', ask")];
+    for edits in [&misspelled[..], &misspelled[1..]] {
+        let shell = forum("roles", edits);
+        let line =
+            1 + shell.read("cluster.toml").lines().position(|it| it.contains("admn")).unwrap();
+        let ended = shell.run(TEST);
+
+        let error = &ended.assert_code(65).stderr;
+        assert!(error.contains(&format!("cluster.toml:{line}:")), "{error}");
+        assert!(error.contains("unknown account"), "{error}");
+    }
+}
+
+#[test]
+fn a_failed_login_names_its_account() {
+    let edits = [&ADMIN[..], &[("orchid-house", "rose-garden")]].concat();
+    let ended = forum("roles", &edits).run(TEST);
+    assert!(ended.assert_code(69).stderr.contains("account admin: login failed"), "{ended:#?}");
+}
+
 #[test]
 fn a_wrong_password_ends_the_start_up() {
     let ended = forum("plain", &[("tulip-garden", "rose-garden")]).run(TEST);

@@ -10,7 +10,7 @@ from urllib.parse import parse_qsl
 
 MODE = sys.argv[2]
 sessions: dict[str, dict[str, str]] = {}
-passwords = {"alice": "tulip-garden"}
+passwords = {"alice": "tulip-garden", "keeper": "orchid-house"}
 likes: list[int] = []
 members: list[str] = []
 
@@ -42,6 +42,12 @@ class Handler(BaseHTTPRequestHandler):
         token = f"<input type=hidden name=_csrf value={session['csrf']}>"
         self.respond(200, f"<form method=post>{token}<input type={kind} name=word></form>")
 
+    def is_forbidden(self, session: dict[str, str]) -> bool:
+        if MODE != "roles" or self.path == "/door":
+            return False
+        needs_keeper = self.command == "GET" or self.path == "/posts"
+        return needs_keeper != (session["user"] == "keeper")
+
     def do_GET(self) -> None:
         session = self.find_session()
         if self.path in ("/door", "/enroll"):
@@ -50,6 +56,8 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(302, location="/door")
         elif self.path == "/":
             self.show_form(session, "text")
+        elif self.is_forbidden(session):
+            self.respond(403)
         else:
             self.respond(200, f"<p>{likes[int(self.path.split('/')[2])]} likes</p>")
 
@@ -64,6 +72,8 @@ class Handler(BaseHTTPRequestHandler):
             self.respond(302, location="/door")
         elif form.get("_csrf", self.headers.get("X-Csrf")) != session["csrf"]:
             self.respond(403, f"<style>p {{}}</style><p>Bad token in {self.id}</p>")
+        elif self.is_forbidden(session):
+            self.respond(403)
         elif self.path == "/enroll":
             passwords[form["name"]] = form["password"]
             self.respond(302, location="/door")

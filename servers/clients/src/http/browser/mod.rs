@@ -5,6 +5,8 @@
 //! first request. The workload replaces a client after an unknown outcome, and the successor takes
 //! the profile over, as a user stays logged in after a timeout.
 //!
+//! Each named account has a [`Browsers`] of its own, so a client has a separate profile for it.
+//!
 //! `tab.rs` sends the requests, and `login.rs` keeps a profile logged in.
 
 mod initiator;
@@ -13,7 +15,7 @@ mod login;
 mod settings;
 mod tab;
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use serde_json::Value;
 use squall_collections::{SortedMap, SortedSet};
@@ -24,10 +26,10 @@ pub(super) use self::tab::Tab;
 use super::route::References;
 use crate::{PROBE_CLIENT, Target};
 
-/// The browsers of one cluster.
+/// The browsers of one cluster, for its numbered accounts or for one named account.
 pub(super) struct Browsers {
     settings: Settings,
-    references: References,
+    references: Arc<References>,
     state: Mutex<State>,
 }
 
@@ -57,7 +59,7 @@ struct Profile {
 }
 
 impl Browsers {
-    pub(super) fn new(settings: Settings, references: References) -> Self {
+    pub(super) fn new(settings: Settings, references: Arc<References>) -> Self {
         Self { settings, references, state: Mutex::default() }
     }
 

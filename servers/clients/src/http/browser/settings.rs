@@ -9,6 +9,9 @@ use crate::http::route::{References, Route, USER, parse_headers};
 
 /// Maximum number of requests in a login or a sign-up. A file with more is rejected.
 const STEPS_MAX: usize = 20;
+/// Maximum number of named accounts, to each of which every client logs in. A file with more is
+/// rejected.
+const ACCOUNTS_MAX: usize = 16;
 /// A path whose last segment is one of these is a login page, even if the file does not name it.
 const LOGIN_NAMES: [&str; 6] = ["login", "log-in", "log_in", "signin", "sign-in", "sign_in"];
 
@@ -29,7 +32,44 @@ impl Settings {
         table: &Entry,
         references: &mut References,
     ) -> Result<Self, Error> {
-        table.check_known_keys(&["login", "signup", "users", "headers", "node"])?;
+        table.check_known_keys(&["login", "signup", "users", "headers", "node", "accounts"])?;
+        Self::parse_keys(table, references)
+    }
+
+    /// Reads the named accounts in the `browser` table from which these settings came.
+    pub(in crate::http) fn parse_accounts(
+        &self,
+        table: &Entry,
+        references: &mut References,
+    ) -> Result<Vec<(String, Self)>, Error> {
+        let Some(entries) = table.get("accounts") else { return Ok(Vec::new()) };
+        if entries.table()?.len() > ACCOUNTS_MAX {
+            return Err(entries.error(format!("there can be at most {ACCOUNTS_MAX} accounts")));
+        }
+
+        let mut accounts = Vec::new();
+        for entry in entries.table()? {
+            entry.check_known_keys(&["login", "signup", "headers", "node"])?;
+            let mut account = Self::parse_keys(entry, references)?;
+            if account.login.is_empty() && account.headers.is_empty() {
+                let name = &entry.key;
+                return Err(entry.error(format!("the account {name} needs a login or headers")));
+            }
+
+            // A common header never replaces the account's own, even while that has no value.
+            for (name, template) in &self.headers {
+                if account.headers.iter().all(|(own, _)| own != name) {
+                    account.headers.push((name.clone(), template.clone()));
+                }
+            }
+            account.node = account.node.or_else(|| self.node.clone());
+            account.users = Some(1);
+            accounts.push((entry.key.clone(), account));
+        }
+        Ok(accounts)
+    }
+
+    fn parse_keys(table: &Entry, references: &mut References) -> Result<Self, Error> {
         let mut settings = Self {
             signup: parse_steps(table.get("signup"), references)?,
             login: parse_steps(table.get("login"), references)?,
@@ -90,6 +130,9 @@ fn parse_steps(entry: Option<&Entry>, references: &mut References) -> Result<Vec
         if !step.is_table() {
             let example = "{ ask = \"GET /\" }";
             return Err(step.error(format!("each request of {name} is a table, such as {example}")));
+        }
+        if let Some(account) = step.get("account") {
+            return Err(account.error(format!("a request of {name} cannot have an account")));
         }
         Route::parse(step, &function, references)
     };
