@@ -28,6 +28,8 @@ mod chat_access;
 mod chat_safety;
 mod cluster;
 #[cfg(target_os = "linux")]
+mod command_observations;
+#[cfg(target_os = "linux")]
 mod confined_run;
 mod crash_order;
 mod debugger;

@@ -98,7 +98,7 @@ const FLAGS: &[Row] = &[
     ("availability",        [Y, Y, N], [Y, N, Y, Y]),
     ("assert",              [Y, Y, N], [Y, N, Y, Y]),
     ("nil-read",            [Y, Y, W], [Y, Y, Y, Y]),
-    ("accept",              [Y, Y, N], [Y, Y, Y, Y]),
+    ("accept",              [Y, Y, Y], [Y, Y, Y, Y]),
     ("clock",               [Y, Y, Y], [Y, Y, Y, Y]),
     ("start-time",          [N, Y, Y], [Y, Y, N, Y]),
     ("init-timeout",        [Y, Y, N], [Y, Y, Y, Y]),

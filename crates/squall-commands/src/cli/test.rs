@@ -265,7 +265,8 @@ pub struct TestArgs {
     #[arg(long, value_name = "RULE", help_heading = "Checks")]
     pub(crate) nil_read: Option<String>,
     /// Accept the findings that contain this text, or the kind of observation with this name (see
-    /// squall help verdicts observations). Repeat the flag for several.
+    /// squall help verdicts observations). Repeat the flag for several. A failed test of a
+    /// --command cannot be accepted.
     #[arg(long, value_name = "TEXT", help_heading = "Checks")]
     pub(crate) accept: Vec<String>,
 

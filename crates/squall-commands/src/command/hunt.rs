@@ -6,9 +6,9 @@ use squall_servers::command::{Ending, StepKind};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{StatusLine, pluralize};
 use squall_terminal::stop;
-use squall_workbench::RunVerdict;
 use squall_workbench::command_hunt::{CommandHunt, Conclusion, Executor, Progress, TestRun};
 use squall_workbench::hunt::Limits;
+use squall_workbench::{Observation, RunVerdict};
 use squall_world::schedule::DEFAULT_DELAY_MS_MAX;
 use squall_world::variations::Variation;
 
@@ -17,8 +17,10 @@ use super::report::{Report, Verb};
 use super::runner::{Details, Runner, check_environment};
 use super::time_of_day;
 use crate::changed_files::Changes;
+use crate::cli::TestArgs;
 use crate::hunt::not_varied::NotVaried;
 use crate::search_limits::{Extent, RUNS_MAX};
+use crate::servers::variations;
 
 /// A first run that leaves this many changed files has probably built something.
 const BUILD_FILES_MIN: usize = 50;
@@ -33,7 +35,7 @@ pub(super) fn search(
     hunt: &CommandHunt,
     extent: Extent,
     jobs: usize,
-    is_json: bool,
+    args: &TestArgs,
 ) -> Result<Report, Failure> {
     runner.keeps_passed_runs = false;
     if let Some(command) = &mut runner.simulated
@@ -52,7 +54,7 @@ pub(super) fn search(
     let result = hunt.search(&guard, &limits, stop::flag(), &mut |progress| match progress {
         Progress::Run(run, strategy) => {
             if report.tally.runs == 0 {
-                report.warnings.extend(find_repeated_build(run));
+                report.observe(Observation::RepeatedBuild, find_repeated_build(run));
             }
             python_limits |= Details::of(run).result.python_limits;
             report.tally.count_with_strategy(run, strategy);
@@ -71,7 +73,7 @@ pub(super) fn search(
             status.clear();
             report.is_flaky = true;
             report.is_minimal = conclusion == Conclusion::Minimal;
-            if !is_json {
+            if !args.json {
                 if report.is_minimal {
                     report.clock_note = time_of_day::explain(&runner, run);
                 }
@@ -81,9 +83,9 @@ pub(super) fn search(
         _ => status.set("found a failure; shrinking it"),
     })?;
     status.clear();
-    report.warnings.extend(guard.into_warning());
+    report.observe(classify_lost_switches(args), guard.into_warning());
     let Some(run) = result.run else {
-        report.warnings.extend(describe_limits(python_limits));
+        report.observe(Observation::FewerSwitches, describe_limits(python_limits));
         report.not_varied = list_not_varied(&runner, hunt);
         if result.has_expiring_input {
             let what = "the time of day, because the command fails on later days too";
@@ -105,7 +107,7 @@ fn conclude(
 ) -> Result<Report, Failure> {
     if conclusion == Conclusion::AlwaysFails && report.tally.runs < CONSTANT_FAILURE_RUNS_MIN {
         let text = "so few runs cannot tell a constant failure from a frequent one";
-        report.warnings.push(text.to_owned());
+        report.observe(Observation::UnclearCause, [text.to_owned()]);
     }
 
     let (verdict, text) = match conclusion {
@@ -123,7 +125,7 @@ fn conclude(
         ),
         Conclusion::OnlyFirstPasses => {
             let text = "only the first run passed; does the command leave a file behind?";
-            report.warnings.push(text.to_owned());
+            report.observe(Observation::UnclearCause, [text.to_owned()]);
             (run.verdict, "")
         }
         _ => (run.verdict, ""),
@@ -133,6 +135,12 @@ fn conclude(
     report.verdict = verdict;
     text.clone_into(&mut report.conclusion);
     Ok(report)
+}
+
+/// Returns the kind of observation for a hunt that has had to turn off `lock-switches`.
+fn classify_lost_switches(args: &TestArgs) -> Observation {
+    let is_requested = variations::asks_for(args.variations.as_deref(), StepKind::Line.variation());
+    if is_requested { Observation::IdleFault } else { Observation::FewerSwitches }
 }
 
 fn describe_steps(kind: StepKind, runner: &Runner) -> &'static str {

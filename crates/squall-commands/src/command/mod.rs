@@ -11,6 +11,7 @@ mod excerpts;
 mod finding;
 mod hunt;
 mod inputs;
+mod observations;
 mod places;
 mod plan;
 mod python;
@@ -77,7 +78,7 @@ pub(crate) fn run(
         }
         let runner = Runner::new(plan.clone(), store, is_simulated)?;
         match extent {
-            Some(extent) => hunt::search(runner, &settings, extent, jobs, args.json),
+            Some(extent) => hunt::search(runner, &settings, extent, jobs, args),
             None => run_once(runner, &settings),
         }
     };

@@ -16,7 +16,7 @@ use crate::cli::TestArgs;
 use crate::replay::{find_copied_directory, repository_root};
 use crate::servers::simulation::{Project, RecordedEnvironment};
 use crate::start_time::StartTime;
-use crate::test::parse_seconds_as_ms;
+use crate::test::{parse_accepted, parse_seconds_as_ms};
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -33,6 +33,9 @@ pub(crate) struct CommandPlan {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) start_time: Option<StartTime>,
     pub(super) ignored_assertions: Vec<String>,
+    /// The entries of `--accept`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) accepted: Vec<String>,
     pub(super) schedule: Schedule,
     /// The results of the run. One in real time has no hash.
     pub(super) failure: Option<String>,
@@ -68,6 +71,7 @@ impl CommandPlan {
             time_limit_ms: parse_seconds_as_ms("--time-limit", &args.time_limit, 1)?,
             start_time: Some(start_time),
             ignored_assertions: args.ignore_assertion.clone(),
+            accepted: parse_accepted(args)?,
             schedule: Schedule::default(),
             failure: None,
             hash: None,
@@ -109,7 +113,7 @@ impl CommandPlan {
         let mut texts = [self.command.clone().into_bytes()].into_iter().chain(files);
         plan.environment.record_used_values(&Project::in_place(&self.directory), &mut texts);
 
-        for text in [&mut plan.command].into_iter().chain(&mut plan.ignored_assertions) {
+        for text in plan.flag_values() {
             *text = secrets::withhold(text);
         }
         plan.failure = plan.failure.map(|failure| secrets::mask(&failure).into_owned());
@@ -120,13 +124,19 @@ impl CommandPlan {
     pub(super) fn restore_secrets(&mut self) -> Result<(), MissingSecrets> {
         secrets::register_project(&self.directory);
         let mut missing = MissingSecrets::default();
-        for text in [&mut self.command].into_iter().chain(&mut self.ignored_assertions) {
+        for text in self.flag_values() {
             *text = secrets::restore(text, &mut missing);
         }
 
         // The plan of an older version has its secrets themselves.
         secrets::register_command(&self.command);
         missing.into_result()
+    }
+
+    /// Returns the texts from the command line, which may contain secrets.
+    fn flag_values(&mut self) -> impl Iterator<Item = &mut String> {
+        let lists = self.ignored_assertions.iter_mut().chain(&mut self.accepted);
+        std::iter::once(&mut self.command).chain(lists)
     }
 
     /// Adds the new variables of this process, such as a log level. Returns all that differ.

@@ -6,8 +6,8 @@ use std::time::{Duration, Instant};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_terminal::{secrets, stop};
-use squall_workbench::RunVerdict;
 use squall_workbench::command_hunt::{CommandHunt, Executor, TestRun};
+use squall_workbench::{Observation, RunVerdict};
 
 use super::inputs::ChangedInputs;
 use super::report::{Report, Verb};
@@ -51,18 +51,18 @@ pub(crate) fn replay(
     let variables = plan.adopt_variables().join(", ");
     let mut runner = Runner::new(plan, store, saved.hash.is_some())?;
     let mut report = Report::new(Verb::Replay, saved.schedule.seed, runner.is_repeatable(), saved);
-    report.warnings.extend(describe_other_build(saved.build.as_deref()));
+    let mut differences = Vec::from_iter(describe_other_build(saved.build.as_deref()));
     let mut run = reproduce(&runner, saved)?;
     if !is_identical(&run, saved) && !variables.is_empty() {
         if run.failure.is_none() && saved.failure.is_some() {
             runner.restore_variables(saved);
             run = reproduce(&runner, saved)?;
-            report.warnings.push(format!(
+            differences.push(format!(
                 "the command passed with the current {variables}, so this run has the saved \
                  variables"
             ));
         } else {
-            report.warnings.push(format!("these variables differ from the saved run: {variables}"));
+            differences.push(format!("these variables differ from the saved run: {variables}"));
         }
     }
     if !fails_alike(&run, saved) {
@@ -70,14 +70,13 @@ pub(crate) fn replay(
     }
     if let Some(nearby) = search_nearby(&runner, saved, &run) {
         run = nearby;
-        report
-            .warnings
-            .push("the saved schedule no longer fails, but this nearby one does".to_owned());
+        differences.push("the saved schedule no longer fails, but this nearby one does".to_owned());
     }
 
     if !is_identical(&run, saved) && args.start_time.is_none() {
-        report.warnings.extend(time_of_day::warn_about_old_time(&runner, &run));
+        differences.extend(time_of_day::warn_about_old_time(&runner, &run));
     }
+    report.observe(Observation::ChangedReplay, differences);
 
     report.tally.count(&run);
     report.is_identical = runner.is_repeatable().then(|| is_identical(&run, saved));

@@ -14,10 +14,11 @@ use squall_terminal::out::{
 };
 use squall_terminal::stop;
 use squall_workbench::command_hunt::{Strategy, TestRun};
-use squall_workbench::{RunVerdict, Store};
+use squall_workbench::{Observation, RunVerdict, Store};
 
 use super::cause::Cause;
 use super::finding::{write_failure, write_schedule};
+use super::observations::Observations;
 use super::places::Places;
 use super::runner::{Details, Runner};
 use super::saved::{self, OUTPUT_FILE};
@@ -34,8 +35,6 @@ use crate::test::{JunitReport, run_dir_name};
 
 /// A hunt that passes with fewer runs says so.
 const THOROUGH_RUNS: u64 = 100;
-const HIDDEN_FAILURE: &str = "The output shows a failed test, but the command exited with 0. A \
-    pipe has the status of its last program, so remove anything like | tee from the command.";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verb {
@@ -50,24 +49,24 @@ pub(super) enum Verb {
 pub(super) struct Tally {
     pub(super) runs: u64,
     failed_runs: u64,
-    untested_runs: u64,
+    pub(super) untested_runs: u64,
     /// Whether a run has exited with 0, although its output shows a failed test.
-    has_hidden_failure: bool,
+    pub(super) has_hidden_failure: bool,
     /// The number of runs of each strategy, and the strategy of the first that failed.
     strategies: BTreeMap<String, u64>,
     finding_strategy: Option<&'static str>,
     /// The tests of the first run whose output counts them.
     counts: Option<TestCounts>,
     /// The number of runs that have met each goal.
-    goals: BTreeMap<String, u64>,
-    missing_services: BTreeSet<String>,
+    pub(super) goals: BTreeMap<String, u64>,
+    pub(super) missing_services: BTreeSet<String>,
 }
 
 pub(super) struct Report {
     pub(super) plan: CommandPlan,
     verb: Verb,
     pub(super) seed: u64,
-    is_simulated: bool,
+    pub(super) is_simulated: bool,
     begun: Instant,
     /// The run that decides the verdict, unless a hunt has passed.
     pub(super) run: Option<TestRun>,
@@ -93,7 +92,7 @@ pub(super) struct Report {
     /// The files that the run has changed only in its own view, and those that became real.
     private_changes: Vec<String>,
     delivery: Delivery,
-    pub(super) warnings: Vec<String>,
+    pub(super) observations: Observations,
     /// Replaces the usual last paragraph.
     pub(super) conclusion: String,
 }
@@ -166,7 +165,7 @@ impl Report {
             changed_inputs: Vec::new(),
             private_changes: Vec::new(),
             delivery: Delivery::default(),
-            warnings: Vec::new(),
+            observations: Observations::default(),
             conclusion: String::new(),
         }
     }
@@ -190,12 +189,7 @@ impl Report {
         is_json: bool,
         junit: Option<JunitReport>,
     ) -> Result<u8, Failure> {
-        if self.verdict == RunVerdict::Held && self.tally.has_hidden_failure {
-            self.verdict = RunVerdict::Unknown;
-            HIDDEN_FAILURE.clone_into(&mut self.conclusion);
-        } else if self.verdict == RunVerdict::Held && stop::is_requested() {
-            self.verdict = RunVerdict::Unknown;
-        }
+        self.decide();
         let dir = self.save(store)?;
 
         if let Some(mut junit) = junit {
@@ -253,7 +247,8 @@ impl Report {
             let has_ended = matches!(result.ending, Ending::Exited(Status::Code(..129 | 160..)));
             if self.verb == Verb::Test && has_ended {
                 self.delivery = changes.deliver(&|_| true, Some(&dir.path));
-                self.warnings.append(&mut self.delivery.errors);
+                let errors = std::mem::take(&mut self.delivery.errors);
+                self.observe(Observation::UndeliveredFiles, errors);
             }
             let delivered = self.delivery.files.iter().chain(&self.delivery.removed);
             let delivered = BTreeSet::from_iter(delivered.cloned());
@@ -312,12 +307,15 @@ impl Report {
             lines.push(envelope.counterexample_line(self.verdict, fields));
         }
 
+        let observations = &self.observations;
         let mut fields = json!({
             "hash": self.plan.hash, "clock": if self.is_simulated { "virtual" } else { "wall" },
             "same": self.is_identical, "changed": self.changed_inputs,
             "schedules": { "tried": tally.runs, "broken": tally.failed_runs },
             "strategies": tally.strategies, "test_counts": tally.counts_json(),
-            "goals": tally.goals, "warnings": self.warnings, "missing": tally.missing_services,
+            "goals": tally.goals, "missing": tally.missing_services,
+            "observations": observations.to_json(), "warnings": observations.warnings(),
+            "accepted": observations.accepted_counts(),
             "delivered": self.delivery.files, "note": self.conclusion(),
             "runs": Vec::from_iter(dir), "failures": self.suite.to_json(dir),
             "switches": self.switch_points, "not_varied": self.not_varied,
@@ -420,7 +418,7 @@ impl Report {
     }
 
     fn write_rows(&self, out: &mut String) {
-        let Tally { runs, failed_runs, counts, goals, missing_services, .. } = &self.tally;
+        let Tally { runs, failed_runs, counts, .. } = &self.tally;
         if self.run.is_none() && self.is_simulated {
             let text = match self.switch_points.join(", ") {
                 list if list.is_empty() => "threads were not delayed".to_owned(),
@@ -445,35 +443,7 @@ impl Report {
         if !self.changed_inputs.is_empty() {
             write_row("differs", &list_names(&self.changed_inputs), out);
         }
-        for (name, _) in goals.iter().filter(|(_, runs)| **runs == 0) {
-            write_row("never true", &format!("sometimes {}", escape_for_display(name)), out);
-        }
-
-        let undecided = self.run.iter().filter(|_| self.verdict == RunVerdict::Unknown);
-        let features = undecided.flat_map(|run| &Details::of(run).result.missing_features);
-        for feature in BTreeSet::from_iter(features.chain(missing_services)) {
-            write_row("warning", &format!("the command was refused {feature}"), out);
-        }
-        let undecided = self.run.iter().filter(|_| self.verdict == RunVerdict::Unknown);
-        let endpoints = undecided.flat_map(|run| Details::of(run).result.unserved_endpoints());
-        let endpoints = Vec::from_iter(endpoints.map(str::to_owned));
-        if !endpoints.is_empty() {
-            write_row("warning", &format!("it found no server at {}", list_names(&endpoints)), out);
-        }
-        if self.tally.untested_runs > 0 && self.verdict == RunVerdict::Held {
-            let runs = pluralize(self.tally.untested_runs, "run");
-            write_row("warning", &format!("{runs} skipped all tests, or found none"), out);
-        }
-        for warning in &self.warnings {
-            write_row("warning", &escape_for_display(warning), out);
-        }
-        if !self.is_simulated {
-            write_row(
-                "warning",
-                "a run in real time cannot be replayed exactly, and changes the real files",
-                out,
-            );
-        }
+        self.observations.write_rows(out);
     }
 
     fn write_files(&self, out: &mut String) {

@@ -116,6 +116,7 @@ impl SavedCommand {
         report.is_minimal = results["minimal"] == true;
         results["note"].as_str().unwrap_or_default().clone_into(&mut report.conclusion);
         report.run = Some(run);
+        report.decide();
         Ok(Self { dir, report, output, saved_verdict })
     }
 

@@ -33,6 +33,7 @@ use self::finding::FindingOrigin;
 pub use self::grading::{
     Search, find_unsaved_violation, find_violation, search_for_violation, try_find_violation,
 };
+pub(crate) use self::observations::Observed;
 use self::report::{HuntOutcome, HuntScope};
 pub(crate) use self::report::{write_command_row, write_row};
 use self::request::HuntRequest;

@@ -11,9 +11,9 @@ use squall_world::real::is_reserved_mark;
 
 use super::report::{HuntOutcome, write_command_row, write_row};
 
-/// One observation of a hunt.
-pub(super) struct Observed {
-    pub(super) kind: Observation,
+/// One observation of a hunt, or of the runs of a command.
+pub(crate) struct Observed {
+    pub(crate) kind: Observation,
     /// Empty if the kind's reason says it all.
     text: String,
     /// A path or a command, which follows the text on a line of its own.
@@ -21,11 +21,16 @@ pub(super) struct Observed {
 }
 
 impl Observed {
-    fn new(kind: Observation, text: impl Into<String>) -> Self {
+    pub(crate) fn new(kind: Observation, text: impl Into<String>) -> Self {
         Self { kind, text: text.into(), pointer: None }
     }
 
-    pub(super) fn write_rows(&self, out: &mut String) {
+    /// Returns the entry of `accepted` that matches. An observation without a text has none.
+    pub(crate) fn find_acceptance<'a>(&self, accepted: &'a [String]) -> Option<&'a str> {
+        self.kind.find_acceptance(&self.text, accepted).filter(|_| !self.text.is_empty())
+    }
+
+    pub(crate) fn write_rows(&self, out: &mut String) {
         if self.text.is_empty() {
             return;
         }
@@ -39,12 +44,12 @@ impl Observed {
         self.pointer.iter().for_each(|pointer| write_command_row("", pointer, out));
     }
 
-    pub(super) fn to_json(&self) -> Value {
+    pub(crate) fn to_json(&self) -> Value {
         let consequence = self.kind.consequence().name();
         json!({ "kind": self.kind.name(), "consequence": consequence, "text": self.describe() })
     }
 
-    pub(super) fn describe(&self) -> String {
+    pub(crate) fn describe(&self) -> String {
         let text = if self.text.is_empty() { self.kind.reason() } else { &self.text };
         text.replace('\u{a0}', " ")
     }
@@ -68,9 +73,7 @@ impl HuntOutcome {
             all.extend(self.design_warnings());
         }
         all.extend(self.logged_errors());
-        all.retain(|it| {
-            it.text.is_empty() || it.kind.find_acceptance(&it.text, &self.scope.accepted).is_none()
-        });
+        all.retain(|observed| observed.find_acceptance(&self.scope.accepted).is_none());
 
         // A run with an unlisted status has tested everything else.
         let has_verdict = self.tally.verdicts.contains_key(RunVerdict::Held.as_str());

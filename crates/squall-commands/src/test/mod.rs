@@ -46,7 +46,7 @@ pub use self::program::resolve_command;
 pub(crate) use self::report::ReportData;
 pub use self::screening::ScreenedTests;
 pub(crate) use self::settings::{
-    SettingsParser, TestRequest, check_nodes_fit_in_memory, workload_of_node,
+    SettingsParser, TestRequest, check_nodes_fit_in_memory, parse_accepted, workload_of_node,
 };
 use self::suggestion::Suggestion;
 pub(crate) use self::sweep::copy_dir;

@@ -195,12 +195,18 @@ impl TestRequest {
     }
 }
 
-fn parse_knobs(args: &TestArgs, workload: &Workload) -> Result<Knobs, Failure> {
+/// Returns the entries of `--accept`.
+pub(crate) fn parse_accepted(args: &TestArgs) -> Result<Vec<String>, Failure> {
     if args.accept.iter().any(|text| text.trim().is_empty()) {
         return Err(Failure::usage("--accept: an empty text would accept every finding"));
     }
+    Ok(args.accept.iter().map(|text| text.trim().to_owned()).collect())
+}
+
+fn parse_knobs(args: &TestArgs, workload: &Workload) -> Result<Knobs, Failure> {
+    let accepted = parse_accepted(args)?;
     let mut knobs = parse_workload_options(args, workload)?;
-    knobs.checks.accepted = args.accept.iter().map(|text| text.trim().to_owned()).collect();
+    knobs.checks.accepted = accepted;
     Ok(knobs)
 }
 

@@ -138,6 +138,14 @@ observations! {
         "No run gave a verdict. Hunt for longer, or use squall test to see why.";
     SkippedLessonTest, "skipped-lesson-test", [], NotExercised,
         "The program may fail the test that could not be run.";
+    HiddenFailure, "hidden-failure", [], Unknown,
+        "The exit code may not be that of the tests.";
+    UndecidedCommand, "undecided-command", [], Unknown,
+        "The runs do not show whether the tests pass.";
+    SimulationGap, "simulation-gap", [], Unknown,
+        "The simulation may be why the command did not pass.";
+    NoTests, "no-tests", [], NotExercised,
+        "The command ran no test, so nothing was tested.";
 
     Timeout, "timeout", ["SQ07"], Harmless,
         "The node responded again, and the checkers allow for an unknown outcome.";
@@ -161,6 +169,22 @@ observations! {
         "A program that never syncs may be meant to survive only a kill.";
     NeverTrue, "never-true", [], Harmless,
         "A `sometimes` assertion measures coverage, and its condition may be impossible.";
+    MissingService, "missing-service", [], Harmless,
+        "Tests may work offline. The report counts those that were skipped.";
+    SkippedRuns, "skipped-runs", [], Harmless,
+        "Other runs have executed the tests.";
+    FewerSwitches, "fewer-switches", [], Harmless,
+        "All tests ran, and threads still switched at system calls.";
+    RealTime, "real-time", [], Harmless,
+        "All tests ran, although no schedule was varied.";
+    RepeatedBuild, "repeated-build", [], Harmless,
+        "A build in every run costs only time.";
+    UnclearCause, "unclear-cause", [], Harmless,
+        "The failure decides the verdict, whatever its cause.";
+    ChangedReplay, "changed-replay", [], Harmless,
+        "The replay has its own verdict, which allows for the difference.";
+    UndeliveredFiles, "undelivered-files", [], Harmless,
+        "The tests have ended before their files are delivered.";
 }
 
 impl Observation {
