@@ -110,8 +110,7 @@ impl Drafter<'_> {
             && leaves(&exchange.json["data"]).iter().all(|(_, value)| value.is_null());
         let is_success = match exchange.status {
             200..300 | 304 => !has_error && !self.is_rejected_form(index),
-            302 | 303 => !exchange.is_read(),
-            _ => false,
+            _ => !exchange.is_read() && is_redirect_to_result(exchange),
         };
 
         if exchange.capture == Capture::Lost {
@@ -135,7 +134,7 @@ impl Drafter<'_> {
             return false;
         }
         self.exchanges.iter().zip(&self.actions).any(|(other, action)| {
-            matches!(other.status, 302 | 303)
+            is_redirect_to_result(other)
                 && other.capture != Capture::Lost
                 && other.path == exchange.path
                 && action.is_same(&self.actions[index])
@@ -235,7 +234,7 @@ impl Operation {
         }
 
         // A form that redirects when it is valid is shown again when it is not.
-        if matches!(exchange.body, Body::Form(_)) && matches!(exchange.status, 302 | 303) {
+        if matches!(exchange.body, Body::Form(_)) && is_redirect_to_result(exchange) {
             self.add_status(200, json!("refused"));
         }
 
@@ -252,6 +251,27 @@ impl Operation {
             self.request.keys.push((status, meaning));
         }
     }
+}
+
+/// Returns whether a response is a redirect of the kind that follows a successful write.
+fn is_redirect_to_result(exchange: &Exchange) -> bool {
+    match exchange.status {
+        // After 301, a browser repeats any other method at the destination.
+        301 => exchange.method == "POST" && !corrects_final_slash(exchange),
+        302 | 303 => true,
+        _ => false,
+    }
+}
+
+/// Returns whether a redirect only adds or removes the slash at the end of the path. Routers send
+/// such a redirect without executing the request.
+fn corrects_final_slash(exchange: &Exchange) -> bool {
+    let location = find(&exchange.response_headers, "location").unwrap_or_default();
+    let url = location.split(['?', '#']).next().unwrap_or_default();
+    let without_host =
+        url.split_once("://").and_then(|(_, rest)| rest.strip_prefix(exchange.host.as_str()));
+    let path = without_host.unwrap_or(url);
+    path != exchange.path && path.trim_end_matches('/') == exchange.path.trim_end_matches('/')
 }
 
 fn find_new_id(exchange: &Exchange, action: &Action) -> Option<NewId> {

@@ -135,3 +135,21 @@ fn different_secrets_get_different_variables() {
     assert_eq!(tables["http"]["post_first"]["body"], first);
     assert_eq!(tables["http"]["post_second"]["body"], json!({ "secret": "{env.APP_SECRET_2}" }));
 }
+
+#[test]
+fn a_form_that_redirects_with_301_succeeds_unless_only_its_slash_is_corrected() {
+    let moved = |path: &str, location: &str| {
+        let mut post = form_post(path, "title=Emma", location);
+        post["response"]["status"] = json!(301);
+        post
+    };
+    let tables = draft(&[
+        moved("/books", "/thanks"),
+        moved("/notes", "/notes/"),
+        moved("/tags", "https://shop.test/tags/"),
+    ]);
+
+    assert_eq!(tables["http"]["post_books"]["301"], json!({}));
+    assert_eq!(tables["http"]["post_books"]["200"], "refused");
+    assert_eq!(tables["http"].as_object().unwrap().len(), 1, "{tables}");
+}
