@@ -253,8 +253,16 @@ export class CheckPanel {
     // A debugging exercise saves no stars, so only a check in this page completes it.
     const { name, bugExplanation } = lesson;
     const isComplete = bugExplanation ? this.#results !== null : progress.isComplete(name);
-    if (!passes || !isComplete) fill(this.#completion);
-    else if (!this.#completion.firstChild) fill(this.#completion, renderCompletion(bugExplanation));
+    if (!passes || !isComplete) {
+      fill(this.#completion);
+      return;
+    }
+
+    // Replacing an unchanged message would take the focus from its link.
+    const isProvisional = !bugExplanation && progress.earned(name).full < STARS_TO_PASS;
+    const message = renderCompletion(bugExplanation, isProvisional);
+    const shownTitle = this.#completion.querySelector("strong")?.textContent;
+    if (shownTitle !== message.firstChild?.textContent) fill(this.#completion, message);
   }
 
   /** @param {boolean} isShown */

@@ -75,10 +75,12 @@ function renderStars({ stars, full }, className) {
 }
 
 /** Renders the message for a completed lesson, with the link to the next one on the path.
- * @param {string | null} [bugExplanation] */
-export function renderCompletion(bugExplanation) {
+ * @param {string | null} [bugExplanation]
+ * @param {boolean} [isProvisional] whether it has enough stars only if provisional ones count */
+export function renderCompletion(bugExplanation, isProvisional = false) {
   const next = document.querySelector("nav.on:not([hidden]) a.go")?.cloneNode(true);
-  const title = element("strong", {}, bugExplanation ? "✓ Exercise complete" : "✓ Lesson complete");
+  const state = isProvisional ? "provisionally complete" : "complete";
+  const title = element("strong", {}, `✓ ${bugExplanation ? "Exercise" : "Lesson"} ${state}`);
   const explanation = bugExplanation && element("p", {}, bugExplanation);
   return element("div", { class: "completion" }, title, next, explanation);
 }
