@@ -280,12 +280,8 @@ fn explain_failure(problem: StartupError, connector: &Connector) -> Failure {
 }
 
 impl Startup<'_> {
-    async fn run(mut self) -> Result<(Cluster, Capabilities), StartupError> {
+    async fn await_ports(&mut self) -> Result<(), StartupError> {
         let Connector { config, machines, .. } = self.connector.clone();
-        let clocks = Clocks::create(&config.plan, &machines);
-        let clocks = clocks.map_err(|it| Error { line: 0, text: format!("clock-skew: {it}") })?;
-        self.connector.limit_storms(false);
-        self.start_servers(&clocks).await?;
         for (node, placed) in machines.nodes().iter().enumerate() {
             let (connector, name) = (self.connector.clone(), &placed.machine.name);
             let text = format!("{name} did not open port {}", placed.machine.port.unwrap_or(0));
@@ -294,7 +290,16 @@ impl Startup<'_> {
         }
         let connector = self.connector.clone();
         let late = || Error { line: 0, text: "the servers did not start".to_owned() }.into();
-        self.wait_for_step(connector.wait_for_internal_ports(), late).await?;
+        self.wait_for_step(connector.wait_for_internal_ports(), late).await
+    }
+
+    async fn run(mut self) -> Result<(Cluster, Capabilities), StartupError> {
+        let Connector { config, machines, .. } = self.connector.clone();
+        let clocks = Clocks::create(&config.plan, &machines);
+        let clocks = clocks.map_err(|it| Error { line: 0, text: format!("clock-skew: {it}") })?;
+        self.connector.limit_storms(false);
+        self.start_servers(&clocks).await?;
+        self.await_ports().await?;
         self.run_setup().await?;
         self.log_in().await?;
         let abilities = match &config.file.client {

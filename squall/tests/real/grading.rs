@@ -111,6 +111,7 @@ fn a_correct_program_completes_the_lesson_however_it_is_handed_in() {
     fs::write(shell.path("index.html"), "<p>").unwrap();
     let ended = run_with_short_lesson(
         &shell,
+        "",
         &format!("learn grade index.html single.py {} --lesson 1", students.join(" ")),
     );
     ended.assert_code(0).assert_stdout_contains("6 of 6 submissions");

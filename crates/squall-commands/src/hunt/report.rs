@@ -449,9 +449,9 @@ impl HuntOutcome {
         if tally.skipped_tests > 0 {
             write_row("skipped", &pluralize(tally.skipped_tests, "test"), out);
         }
-        for (index, line) in responses::to_lines(&tally.functions).iter().enumerate() {
-            write_command_row(if index == 0 { "responses" } else { "" }, line, out);
-        }
+        responses::write_rows(&tally.functions, &mut |name, line| {
+            write_command_row(name, line, out)
+        });
         write_row("faults", &format_counts(&tally.faults), out);
         if let Some(runs) = tally.goals.get(RESTARTS) {
             let runs = pluralize(*runs, "run");

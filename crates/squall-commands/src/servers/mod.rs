@@ -129,29 +129,20 @@ impl Cluster {
         check_settings(&file, &settings)?;
         let invalid = |error| Failure::data(file.format_error(&error));
         hunt.exemptions = read_exemptions(&file, &custom_faults).map_err(invalid)?;
-        settings.knobs.checks.accepted.extend(read_accepted(&file).map_err(invalid)?);
-        hunt.accepted.clone_from(&settings.knobs.checks.accepted);
         let mut schedule =
             Schedule::read(&file.settings, &settings.nodes, &custom_faults).map_err(invalid)?;
         let own_kinds = schedule.extra_fault_kinds();
         if args.nemesis.is_some() || args.outage.is_some() || args.is_interactive || args.is_hunt {
             schedule = Schedule::default();
         }
-        if schedule.events().any(|event| event.at_us >= Some(settings.time_limit_ms * 1_000)) {
-            print_stderr(
-                "squall: some of the file's faults start after the time limit, so they are skipped",
-            );
-        }
-        let guess = file.guessed_servers_warning().map(str::to_owned);
-        for warning in guess.into_iter().chain(file.warnings()) {
-            print_stderr(&format!("squall: {}", escape_for_display(&warning)));
-        }
+        print_warnings(&file, &schedule, &settings);
         let network = backend::select(&file, args, is_simulated)?;
         if args.keep_ports && (network != Backend::Proxies || !args.is_interactive) {
             return Err(Failure::usage("--keep-ports requires squall play and --network proxies"));
         }
         read_knobs(&file, &mut settings.knobs).map_err(invalid)?;
         settings.knobs.checks.ignored_assertions.clone_from(&args.ignore_assertion);
+        hunt.accepted.clone_from(&settings.knobs.checks.accepted);
         hunt.fails_on_errors = settings.knobs.checks.fail_on_errors;
         let requested_faults = hunt.faults.clone();
         let is_chosen = args.nemesis.is_some() || file.settings.get("nemesis").is_some();
@@ -293,6 +284,18 @@ impl Cluster {
     }
 }
 
+fn print_warnings(file: &ClusterFile, schedule: &Schedule, settings: &Settings) {
+    if schedule.events().any(|event| event.at_us >= Some(settings.time_limit_ms * 1_000)) {
+        print_stderr(
+            "squall: some of the file's faults start after the time limit, so they are skipped",
+        );
+    }
+    let guess = file.guessed_servers_warning().map(str::to_owned);
+    for warning in guess.into_iter().chain(file.warnings()) {
+        print_stderr(&format!("squall: {}", escape_for_display(&warning)));
+    }
+}
+
 fn choose_start_time(args: &TestArgs, is_simulated: bool) -> Result<StartTime, Failure> {
     if !is_simulated && args.start_time.is_some() {
         print_stderr("squall: --start-time has no effect in real time");
@@ -338,6 +341,7 @@ fn read_accepted(file: &ClusterFile) -> Result<Vec<String>, Error> {
 /// Copies the settings of a file that its plans record as knobs.
 fn read_knobs(file: &ClusterFile, knobs: &mut Knobs) -> Result<(), Error> {
     knobs.workload.operations = file.operations().to_vec();
+    knobs.checks.accepted.extend(read_accepted(file)?);
 
     if let Some(entry) = file.settings.get("storm_limit") {
         let Ok(messages @ 1..) = entry.text()?.parse::<u32>() else {

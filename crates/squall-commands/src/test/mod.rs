@@ -190,11 +190,7 @@ fn run_seed(
     seed: u64,
     junit: Option<&mut JunitReport>,
 ) -> Result<SeedOutcome, Failure> {
-    let mut plan = request.generate_plan(seed);
-    if request.seeds.is_none() {
-        plan.knobs.checks.requested_faults = request.requested_faults();
-    }
-    let mut plan = Arc::new(plan);
+    let mut plan = Arc::new(request.plan_for_own_report(seed));
     let store = Store::new(&request.store);
     let run_dir = store.create_run(&plan.workload, &run_dir_name())?;
     if request.is_json {

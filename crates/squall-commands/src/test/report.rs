@@ -510,10 +510,7 @@ fn write_metrics(data: &ReportData<'_>, paint: Painter, out: &mut String) {
     row("operations", &format!("{invoked}: {ok} ok, {fail} failed, {info} unknown"));
     if checked.has_servers() {
         servers::report_rows(data.plan, checked).iter().for_each(|(name, text)| row(name, text));
-        let lines = responses::to_lines(&outcomes_by_function(data.plan, checked));
-        for (index, line) in lines.iter().enumerate() {
-            row(if index == 0 { "responses" } else { "" }, line);
-        }
+        responses::write_rows(&outcomes_by_function(data.plan, checked), &mut row);
         if data.subcommand == "analyze" && checked.goals.contains_key(CHECK_RUNS) {
             row("check", "its saved result is shown; squall replay runs it again");
         }

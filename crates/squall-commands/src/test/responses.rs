@@ -12,8 +12,18 @@ use super::report::MARGIN;
 /// Further operations are only counted, so that a report fits on one screen.
 const OPERATIONS_MAX: usize = 8;
 
-/// Returns the lines of the rows, such as `like  1,204 × 200, 12 × 409`.
-pub(crate) fn to_lines(functions: &BTreeMap<String, FunctionOutcomes>) -> Vec<String> {
+/// Passes each row's name and text to `row`.
+pub(crate) fn write_rows(
+    functions: &BTreeMap<String, FunctionOutcomes>,
+    row: &mut dyn FnMut(&str, &str),
+) {
+    for (index, line) in to_lines(functions).iter().enumerate() {
+        row(if index == 0 { "responses" } else { "" }, line);
+    }
+}
+
+/// Returns lines such as `like  1,204 × 200, 12 × 409`.
+fn to_lines(functions: &BTreeMap<String, FunctionOutcomes>) -> Vec<String> {
     let answered = functions.iter().filter(|(_, outcomes)| !outcomes.responses.is_empty());
     let shown = answered.clone().take(OPERATIONS_MAX);
     let width = shown.clone().map(|(f, _)| f.chars().count()).max().unwrap_or(0);

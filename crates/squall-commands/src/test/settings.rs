@@ -186,6 +186,16 @@ impl TestRequest {
         }
     }
 
+    /// Returns the plan of a run that is reported by itself. Unless it is one of several seeds,
+    /// every requested fault must take effect in it.
+    pub(crate) fn plan_for_own_report(&self, seed: u64) -> Plan {
+        let mut plan = self.generate_plan(seed);
+        if self.seeds.is_none() {
+            plan.knobs.checks.requested_faults = self.requested_faults();
+        }
+        plan
+    }
+
     /// Returns the faults that must each take effect in some run.
     pub(crate) fn requested_faults(&self) -> Vec<String> {
         match &self.cluster {

@@ -6,7 +6,7 @@
 use serde_json::{Value, json};
 use squall_machines::Stream;
 use squall_node::{Refusal, code};
-use tokio::io::{AsyncWriteExt, BufReader};
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 
 use crate::limits::{read_bytes, read_line};
 use crate::{

@@ -6,7 +6,7 @@
 use hyper::header::{
     CONTENT_ENCODING, CONTENT_LANGUAGE, CONTENT_LENGTH, CONTENT_LOCATION, CONTENT_TYPE,
 };
-use hyper::{Method, Request};
+use hyper::{Method, Request, Uri};
 
 /// Returns whether a browser continues with a `GET` after this status. Otherwise, it repeats the
 /// method and the body (Fetch standard, "HTTP-redirect fetch").

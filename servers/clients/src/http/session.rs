@@ -67,8 +67,8 @@ impl MappedSession {
             result?
         } else {
             let is_mapped = |status| route.statuses.contains_key(&status);
-            let request = route.build(&fields, &[], &self.http.long_integers)?;
-            let sent = self.http.send_following_redirects(request, &is_mapped);
+            let built = route.build(&fields, &[], &self.http.long_integers)?;
+            let sent = self.http.send_following_redirects(built, &is_mapped);
             let reply = Reply::new(sent.await?);
             self.is_mapped = route.find_case(&reply).is_some();
             self.count_results(route, request, &reply);

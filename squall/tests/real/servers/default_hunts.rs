@@ -42,13 +42,12 @@ fn a_lost_update_between_two_locks_is_found() {
 #[test]
 #[ignore = "slow: two hunts on a simulated server"]
 fn the_first_requests_collide_although_an_operation_is_read_only() {
-    let settings = "fail_on_errors = true";
-    let wrong = counter("prepares-unlocked", settings);
+    let wrong = counter("prepares-unlocked", "");
     let found = search(&wrong, "--nemesis none --runs 12");
     found.assert_code(1).assert_stdout_contains("LookupError");
     wrong.run("replay latest").assert_stdout_contains("identical run");
 
-    search(&counter("none", settings), "--nemesis none --runs 12").assert_code(0);
+    search(&counter("none", ""), "--nemesis none --runs 12").assert_code(0);
 }
 
 #[test]

@@ -101,7 +101,7 @@ fn only_djangos_error_page_gets_advice_about_django() {
     let ended = test(&forum("races-silently", "", ""), "");
     assert_says(&ended, "in the logs. Django prints none with DEBUG = False");
 
-    let ended = test(&forum("has-bad-gateway", &format!("{SETTING}\ninit_timeout = '1s'"), ""), "");
+    let ended = test(&forum("has-bad-gateway", "init_timeout = '1s'", ""), "");
     assert_says(&ended, "in the logs. If status 502 is a regular outcome");
 }
 
