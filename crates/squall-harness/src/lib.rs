@@ -141,6 +141,12 @@ pub fn wait_for_value<T>(what: &str, mut poll: impl FnMut() -> Option<T>) -> T {
     }
 }
 
+/// Returns a deadline that has already passed, for a test that must not wait.
+#[must_use]
+pub fn expired_deadline() -> Instant {
+    Instant::now()
+}
+
 /// Returns whether `elapsed` is below a limit that was chosen for an idle machine. If several
 /// threads compete for each core, the limit grows by that factor.
 #[must_use]

@@ -93,7 +93,7 @@ fn nemesis_restricts_the_faults() {
     let faults = ended.assert_code(0).verdict()["faults"].clone();
     assert_eq!(faults.as_object().unwrap().keys().collect::<Vec<_>>(), ["dup", "partition"]);
     let ended = shell.run("hunt membership --runs 2 --nemesis kill,delay --json");
-    assert!(ended.assert_code(0).stderr.contains("left out: delay"), "{ended:?}");
+    assert!(ended.assert_code(2).stderr.contains("left out: delay"), "{ended:?}");
 }
 
 #[test]

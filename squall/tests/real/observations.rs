@@ -93,7 +93,7 @@ fn an_accepted_anomaly_passes_but_another_text_does_not() {
 def generate(msg):
     node.reply(msg, {'type': 'generate_ok', 'id': 7})",
     );
-    let ended = run(&shell, &format!("{ID_TEST} --accept duplicate"));
+    let ended = run(&shell, &format!("{ID_TEST} --accept duplicate-id"));
     ended.assert_code(0).assert_stdout_contains("apart from what you have accepted");
     run(&shell, &format!("{ID_TEST} --accept hang")).assert_code(1);
 }

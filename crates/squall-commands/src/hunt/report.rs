@@ -271,7 +271,7 @@ impl HuntOutcome {
         let mut schedules = tally.verdicts.clone();
         schedules.insert("tried".to_owned(), tally.runs);
         schedules.extend(scope.asked.map(|count| ("asked".to_owned(), count)));
-        let untried = self.untried_faults();
+        let (untried, accepted) = (self.untried_faults(), self.accepted_counts());
         let explained = untried.iter().filter(|(_, why)| !why.is_empty());
         let mut fields = json!({
             "strategies": tally.strategies(), "skipped_tests": tally.skipped_tests,
@@ -285,13 +285,13 @@ impl HuntOutcome {
             "read_data": tally.has_read_data, "not_varied": scope.not_varied,
             "strategy_events": tally.strategy_events, "tiny_runs": tally.tiny_runs,
             "observations": Vec::from_iter(self.observations().iter().map(Observed::to_json)),
-            "responses": responses::to_json(&tally.functions), "accepted": self.accepted_counts(),
+            "responses": responses::to_json(&tally.functions), "accepted": accepted,
             "unsynced_file": scope.unsynced_file,
             "gaps": super::model_gaps::list(scope, &self.tally),
             "peer_messages": tally.has_peer_messages,
             "unserved": BTreeMap::from_iter(tally.always_failing_functions()),
             "runs": Vec::from_iter(self.findings().iter().map(|finding| &finding.dir)),
-            "findings": scope.has_servers.then(|| self.counts.to_json(&self.findings(), &self.accepted_counts())),
+            "findings": scope.has_servers.then(|| self.counts.to_json(&self.findings(), &accepted)),
         });
         if scope.has_servers {
             let warned = self.error_run.as_ref().map(|run| &run.checked);

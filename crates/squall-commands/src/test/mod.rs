@@ -27,9 +27,9 @@ use std::time::Duration;
 use squall_workbench::workloads::WORKLOADS;
 use squall_workbench::{
     CheckedRun, MinimizeOptions, RunPurpose, RunVerdict, SavedRunDir, SharedLaunchers, Store,
-    check_run, manifest,
+    check_run, describe_idle_faults, fault_name, manifest,
 };
-use squall_world::Plan;
+use squall_world::{EventPlan, Plan};
 
 pub(crate) use squall_terminal::now;
 
@@ -103,7 +103,8 @@ fn run_request(
     request.shares_hash_seeds = request.cluster.is_none();
     stop::install_handler();
     if let Some(node) = &args.log_syscalls {
-        let seed = *request.seed.get_or_insert_with(random_seed);
+        let seed = request.seed.unwrap_or_else(|| draw_seed(&request));
+        request.seed = Some(seed);
         platform::log_system_calls(request.generate_plan(seed), node, &request.store)?;
     }
     if request.cluster.is_none() {
@@ -133,7 +134,7 @@ fn run_request(
     }
     let mut last = RunVerdict::Held;
     for _ in 0..request.test_count {
-        let seed = request.seed.unwrap_or_else(random_seed);
+        let seed = request.seed.unwrap_or_else(|| draw_seed(&request));
         last = run_seed(&mut request, seed, junit.as_mut())?.verdict;
         if stop::is_requested() || last != RunVerdict::Held {
             break;
@@ -319,6 +320,22 @@ fn save_results(plan: &Plan, run_dir: &SavedRunDir, checked: &CheckedRun) -> Res
         print_stderr(&format!("squall: {missing}"));
     }
     Ok(())
+}
+
+/// Returns a random seed, preferably one whose schedule has every requested fault. Otherwise a
+/// short test would be inconclusive by chance.
+fn draw_seed(request: &TestRequest) -> u64 {
+    const ATTEMPTS_MAX: u64 = 200;
+    let (first, requested) = (random_seed(), request.requested_faults());
+    let has_all_faults = |seed: &u64| {
+        let plan = request.generate_plan(*seed);
+        let is_due = |event: &&EventPlan| event.at_us < Some(plan.phases.main_ms * 1_000);
+        let due = plan.events.iter().filter(is_due);
+        let scheduled = BTreeMap::from_iter(due.map(|event| (fault_name(&plan, event), 1)));
+        describe_idle_faults(&requested, &scheduled, &[]).is_none()
+    };
+    let mut seeds = first..first + ATTEMPTS_MAX;
+    seeds.find(|seed| requested.is_empty() || has_all_faults(seed)).unwrap_or(first)
 }
 
 /// Returns a random seed, for when none was given. The seed is always printed.

@@ -373,6 +373,9 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
         run.findings.retain(|(finding, _)| finding.code != recovery::NOT_CONVERGED);
     }
     servers::downgrade_timeout_violations(plan, &run, &mut promised.guarantees);
+    if plan.knobs.checks.fail_on_errors {
+        servers::downgrade_unlisted_refusals(&run, &mut promised.guarantees);
+    }
     let has_begun = run.history.events.iter().any(|event| event.process.is_client());
     requests::remove_reported_exceptions(&mut run.findings, &promised.findings);
     let mut findings = run.findings.clone();

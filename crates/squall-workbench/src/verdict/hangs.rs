@@ -9,9 +9,8 @@ use super::progress::is_baseline;
 use super::requests::{UNANSWERED, is_unanswered};
 use super::run_record::RunRecord;
 
-/// Outside hunts, a node has hung if this many of its last requests, which were sent over at least
-/// this long, got no response.
-const UNANSWERED_MIN: usize = 3;
+/// Outside hunts, a node has hung if its last requests, which were sent over at least this long,
+/// got no response.
 const SILENCE_NS_MIN: u64 = 2_000_000_000;
 
 /// Returns the nodes whose silence no fault explains.
@@ -41,7 +40,7 @@ pub(super) fn find_hung_nodes<'p>(plan: &'p Plan, run: &RunRecord) -> Vec<&'p st
         let [last_ns, .., first_ns] = times_ns[..] else { return false };
         match knobs.hunt {
             true => first_ns < plan.phases.main_ms * 1_000_000 / 2,
-            false => times_ns.len() >= UNANSWERED_MIN && last_ns - first_ns >= SILENCE_NS_MIN,
+            false => last_ns - first_ns >= SILENCE_NS_MIN,
         }
     };
     plan.nodes.iter().map(String::as_str).filter(has_hung).collect()

@@ -127,9 +127,7 @@ fn the_first_burst_has_few_requests_if_time_is_short() {
         size
     };
 
-    #[allow(clippy::disallowed_methods, reason = "a deadline is real time")]
-    let deadline = std::time::Instant::now();
-    assert_eq!(size_of_first_burst(Some(deadline)), 8);
+    assert_eq!(size_of_first_burst(Some(squall_harness::expired_deadline())), 8);
     assert!(size_of_first_burst(None) >= 300);
 }
 

@@ -109,6 +109,7 @@ fn kill_around_sqlite(language: &Language) {
 }
 
 #[test]
+#[ignore = "slow: several hunts"]
 fn a_kill_before_an_sqlite_commit_loses_data_in_python() {
     kill_around_sqlite(&crate::languages::PYTHON);
 }

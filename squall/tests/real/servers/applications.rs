@@ -106,7 +106,7 @@ fn a_retry_has_the_same_id_and_its_refusal_is_not_a_failure() {
 
 #[test]
 fn operations_that_nothing_judges_or_that_never_succeed_are_not_exercised() {
-    run(&application_shell("plain", "", ORDER))
+    run(&application_shell("plain", "fail_on_errors = false", ORDER))
         .assert_code(2)
         .assert_stdout_contains("the file has no check");
     let refused = ORDER.replace("200 =", "201 =").replace("409 =", "200 =");

@@ -58,7 +58,8 @@ fn a_token_that_expired_with_its_session_leads_to_a_new_login() {
     let requests = &FILE[FILE.find("[operations]").unwrap()..];
     let only_posts = "[operations.create]\n[http.create]\nask = 'POST /posts'\n302 = {}";
     let rules = FILE.lines().find(|line| line.starts_with("expect")).unwrap();
-    let shell = forum("short-sessions-400", &[(requests, only_posts), (rules, "check = 'true'")]);
+    let settings = "check = 'true'\naccept = ['HTTP 400']";
+    let shell = forum("short-sessions-400", &[(requests, only_posts), (rules, settings)]);
     shell.run(TEST).assert_code(0);
     assert!(shell.read("store/latest/history.edn").contains("HTTP 400 The CSRF session token"));
 }

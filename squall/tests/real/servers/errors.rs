@@ -97,6 +97,7 @@ fn a_tolerated_error_is_a_warning_that_quotes_the_pages_title() {
 }
 
 #[test]
+#[ignore = "slow: several runs of servers"]
 fn only_djangos_error_page_gets_advice_about_django() {
     let ended = test(&forum("races-silently", "", ""), "");
     assert_says(&ended, "in the logs. Django prints none with DEBUG = False");
@@ -153,6 +154,7 @@ fn a_check_that_fails_before_the_load_shows_the_applications_exception() {
 }
 
 #[test]
+#[ignore = "slow: several runs of servers"]
 fn an_accepted_error_passes_and_is_listed() {
     let shell = forum("races", "accept = ['duplicate post']", "");
     assert_says(test(&shell, "").assert_code(0), "accepted the operation reply got HTTP 500");

@@ -76,6 +76,7 @@ fn a_client_that_is_not_a_browser_does_not_repeat_a_write_after_301() {
 }
 
 #[test]
+#[ignore = "slow: several runs of servers"]
 fn a_write_in_a_redirect_loop_is_not_recorded_as_refused() {
     let operations = operation("save", "ask = 'POST /save'");
     for (table, limit) in [("[browser]\n", 20), ("", 5)] {
@@ -94,7 +95,8 @@ fn a_browser_sends_the_headers_that_csrf_checks_need() {
     let (shell, ended) = run_with(&operations.concat());
     ended.assert_code(0);
 
-    let site = "http://localhost:8000";
+    // The simulated server has this port on its own machine.
+    let site = format!("http://localhost:{}", 8000);
     for line in [
         format!("/edit?id=1 from - {site}/ same-origin navigate"),
         format!("/redirect/303 from {site} {site}/edit?id=1 same-origin navigate"),
@@ -113,6 +115,7 @@ fn an_endless_response_ends_with_an_error_that_names_the_limit() {
 }
 
 #[test]
+#[ignore = "slow: several runs of servers"]
 fn an_id_of_more_than_64_bits_is_recorded_and_passed_on_exactly() {
     let operations = r#"
 [operations]

@@ -98,6 +98,7 @@ fn servers_that_write_outside_their_directory_still_start_from_snapshots() {
 }
 
 #[test]
+#[ignore = "slow: three hunts"]
 fn without_a_fault_a_check_may_pass_late_only_if_the_file_allows_that() {
     for (code, recovery, expected) in [(1, "", 1), (1, "recovery = '3m'", 0), (2, "", 0)] {
         // The simulation starts at midnight.

@@ -8,13 +8,13 @@ use crate::shell::Shell;
 const SHOP: &str = r#"
 import socket, sys, traceback
 
-if sys.argv[1:]:
+if not sys.argv[2:]:
     host, port = sys.argv[1].split(":")
     link = socket.create_connection((host, int(port)))
     link.sendall(b"POST /products HTTP/1.0\r\n\r\n")
     sys.exit(link.recv(99).decode().strip())
 
-listener = socket.create_server(("0.0.0.0", 8000))
+listener = socket.create_server((sys.argv[1], int(sys.argv[2])))
 while True:
     with listener.accept()[0] as link:
         if link.recv(4096):
@@ -42,7 +42,7 @@ fn hunt_error(settings: &str, limit: &str) -> String {
 #[test]
 fn a_failed_setup_shows_the_applications_exception() {
     let settings = "setup = 'python3 -S shop.py {shop}'
-nodes.shop = { port = 8000, run = 'python3 -S shop.py' }";
+nodes.shop = { port = 8000, run = 'python3 -S shop.py {ip} {port}' }";
     let error = hunt_error(settings, "--budget 10");
     assert!(error.contains("setup failed"), "{error}");
     assert!(error.contains("shop logged KeyError: 'tax_rate'"), "{error}");
@@ -57,7 +57,7 @@ fn a_server_that_cannot_start_shows_its_log_in_a_hunt_without_a_budget() {
 
 #[test]
 fn a_failed_health_check_shows_the_log_of_its_server() {
-    let settings = "nodes.shop = { port = 8000, run = 'python3 -S shop.py' }
+    let settings = "nodes.shop = { port = 8000, run = 'python3 -S shop.py {ip} {port}' }
 nodes.db.run = 'echo waiting for a lock; exec sleep 600'
 nodes.db.healthcheck = { test = 'echo no response; exit 1', retries = 2 }";
     let error = hunt_error(settings, "--runs 1");

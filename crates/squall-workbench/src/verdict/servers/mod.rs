@@ -15,7 +15,7 @@ use squall_world::knobs::Knobs;
 use squall_world::operations::OPERATIONS;
 use squall_world::real::{
     BYPASS, FINAL_WRITES, FOLLOWER_DOWN, PROBE_LOST, PROBE_UNREAD, READ_BACKS, REFUSES_WRITES,
-    STALL_MS,
+    STALL_MS, UNLISTED_STATUS,
 };
 use squall_world::{EventPlan, Plan};
 
@@ -248,6 +248,23 @@ fn diagnose_idle_fault(plan: &Plan, event: &EventPlan) -> Option<(&'static str, 
         ),
         _ => return None,
     })
+}
+
+/// Turns a lack of successes into `unknown` if it may be due to statuses that the mapping lacks.
+pub(crate) fn downgrade_unlisted_refusals(
+    run: &RunRecord,
+    promises: &mut [(&'static str, Outcome)],
+) {
+    let Some((finding, _)) = run.findings.iter().find(|(it, _)| it.code == UNLISTED_STATUS) else {
+        return;
+    };
+    for (_, outcome) in promises {
+        if let [anomaly] = &outcome.anomalies[..]
+            && anomaly.class.name == "mostly-refused"
+        {
+            *outcome = outcome_from_reason(Some((anomaly.title.clone(), &finding.help)));
+        }
+    }
 }
 
 /// Turns violations that consist only of timeouts into `unknown` if this computer stalled, or if a
