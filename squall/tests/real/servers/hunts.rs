@@ -78,7 +78,8 @@ fn a_run_from_a_snapshot_equals_the_same_run_from_the_start() {
     let helper = "nodes.helper.run = \"exec python3 -S helper.py {dir}\"";
     let shell = shell_with("none", helper);
     let runs = quick_or_thorough(2, 32);
-    let line = format!("hunt --cluster test.toml --runs {runs} --nemesis power,pause");
+    let line =
+        format!("hunt --cluster test.toml --runs {runs} --nemesis power,pause --accept idle-fault");
     let output = shell.command(&line).env("SQUALL_VERIFY_SNAPSHOTS", "1").output().unwrap();
     let ended = CommandOutput::from_output(&line, output);
 
