@@ -196,7 +196,7 @@ clusters() {
     expect 1 "$dir/$name/weak.yaml"
     expect 0 "$dir/$name/strong.yaml"
   done
-  expect 0 "$dir/http/strong.yaml" --nemesis kill,pause,delay --time-limit 8
+  expect 0 "$dir/http/strong.yaml" --nemesis kill,pause,delay --time-limit 8 --accept idle-fault
   is_clean
   "$squall" test --cluster "$dir/http/strong.yaml" --time-limit 60 --store "$dir/store" &
   victim=$!

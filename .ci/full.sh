@@ -445,6 +445,6 @@ step_own_hunts() {
   use_release_build
   for file in course/learn/clusters/squall/*.toml tests/servers/files/cluster.toml; do
     "$squall" hunt --cluster "$file" --clock virtual --nemesis "$faults" --seed 1 \
-      --budget "${HUNT_SECONDS:-15}" --store "$scratch/own-hunts"
+      --budget "${HUNT_SECONDS:-15}" --accept idle-fault --store "$scratch/own-hunts"
   done
 }

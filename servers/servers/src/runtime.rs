@@ -349,7 +349,7 @@ impl Cluster {
         self.connector.finish_sdk(&mut observations);
         observations.findings.extend(mailboxes.iter().flat_map(Mailbox::take_findings));
         observations.marks.extend(self.connector.assertions.take_marks());
-        self.connector.errors.report(&config.plan, &mut observations);
+        self.connector.errors.report(&config, &self.followers, &mut observations);
         if let count @ 1.. = self.connector.restarts.count.get() {
             observations.marks.push((real::RESTARTS.to_owned(), count));
         }

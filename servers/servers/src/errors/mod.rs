@@ -335,9 +335,18 @@ impl ErrorWatch {
         }
     }
 
-    /// Adds a finding for each occurrence of an error. Those of one error are equal.
-    pub(crate) fn report(&self, plan: &Plan, observations: &mut Observations) {
-        let record = self.record.borrow();
+    /// Adds a finding for each occurrence of an error. Those of one error are equal. The
+    /// `followers` have refused requests from the start, so they may do that with any status.
+    pub(crate) fn report(
+        &self,
+        config: &RuntimeConfig,
+        followers: &[String],
+        observations: &mut Observations,
+    ) {
+        let (plan, record) = (&config.plan, self.record.borrow());
+        let is_refusal = |request: &FailedRequest| {
+            request.status.is_some() && followers.contains(&plan.nodes[request.node])
+        };
         assert!(record.has_ended, "a trace may be incomplete while the watch lasts");
         if plan.knobs.checks.fail_on_errors {
             observations.marks.push((RESPONSES_BEFORE_FAULTS.to_owned(), record.responses));
@@ -347,10 +356,14 @@ impl ErrorWatch {
 
         let has_warmed_up = plan.knobs.servers.boot.is_some_and(|boot| !boot.is_cold);
         let unlisted = causes::find_unlisted_statuses(&record, has_warmed_up);
-        observations.findings.extend(unlisted.map(|request| to_status_finding(request, plan)));
+        let unlisted = unlisted.filter(|request| !is_refusal(request));
+        observations.findings.extend(unlisted.map(|request| to_status_finding(request, config)));
 
         let mut known: Vec<Finding> = Vec::new();
         for error in causes::find_errors(&record, has_warmed_up) {
+            if error.trace.is_none() && error.request.is_some_and(is_refusal) {
+                continue;
+            }
             let name = error.name();
             if let Some(first) = known.iter().find(|finding| finding.raw == name) {
                 observations.findings.push(first.clone());
@@ -383,21 +396,19 @@ fn operation_of(request: &Value) -> &str {
     request["type"].as_str().unwrap_or_default()
 }
 
-fn to_status_finding(request: &FailedRequest, plan: &Plan) -> Finding {
+fn to_status_finding(request: &FailedRequest, config: &RuntimeConfig) -> Finding {
     let code = request.status.as_ref().map_or(0, |status| status.code);
     let operation = &request.operation;
     let what = format!("the operation {operation} got HTTP {code}, which its mapping lacks");
-    let help = format!(
-        "add {code} = \"refused\" to the table http.{operation} if that is a regular outcome, or \
-         {code} = \"bug\" if it is not"
-    );
-    new_finding(
-        UNLISTED_STATUS,
-        plan.nodes[request.node].clone(),
-        what,
-        request.text.clone(),
-        &help,
-    )
+    let help = match config.file.settings.get("http") {
+        Some(_) => format!(
+            "add {code} = \"refused\" to the table http.{operation} if that is a regular outcome, \
+             or {code} = \"bug\" if it is not"
+        ),
+        None => format!("if that is a regular outcome, add accept = [\"HTTP {code}\"] to the file"),
+    };
+    let node = config.plan.nodes[request.node].clone();
+    new_finding(UNLISTED_STATUS, node, what, request.text.clone(), &help)
 }
 
 fn to_finding(error: &ApplicationError<'_>, name: String, plan: &Plan) -> Finding {

@@ -15,7 +15,7 @@ fn own_systems_hold_under_all_faults() {
         shell.run("new cluster squall --dir .").assert_code(0);
         let file = system.trim_end_matches("-websocket");
         let args = format!("{file}.toml --client {system} --time-limit 10 --rate 60");
-        run_cluster_test(&shell, &args).assert_code(0);
+        run_cluster_test(&shell, &format!("{args} --accept idle-fault")).assert_code(0);
         let struck = &latest_results(&shell)["faults"]["struck"];
         assert!(["kill", "power", "pause"].iter().all(|it| struck[it].is_u64()), "{struck}");
     });

@@ -122,7 +122,7 @@ fn after_a_fault_a_check_that_passes_minutes_later_is_a_warning() {
 fn a_saved_finding_is_not_reported_for_other_faults() {
     let shell = shell_with("binds-plainly", "rate = 2");
     hunt(&shell, "--runs 4 --no-shrink --nemesis kill").assert_code(76);
-    hunt(&shell, "--budget 0.1 --nemesis pause").assert_code(0);
+    hunt(&shell, "--budget 0.1 --nemesis pause --accept idle-fault").assert_code(0);
 }
 
 #[test]
