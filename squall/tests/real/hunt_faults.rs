@@ -133,14 +133,13 @@ fn a_restart_after_a_long_history_loses_the_oldest_writes() {
 
 #[test]
 #[ignore = "slow: two hunts"]
-fn a_follower_that_never_responds_again_gets_a_warning() {
+fn a_follower_that_never_responds_again_is_a_node_error() {
     let hunt = "hunt txn-list-append --bin ./node.py --nemesis partition --runs 15";
-    let warning = "stopped responding";
     let stuck = install_python(&SERIAL_FORWARDER.replace("SECONDS", "1e6"));
-    run(&stuck, hunt).assert_code(0).assert_stdout_contains(warning);
+    run(&stuck, hunt).assert_code(76).assert_stdout_contains("stopped responding for good");
 
     let slow = install_python(&SERIAL_FORWARDER.replace("SECONDS", "25"));
-    assert!(!run(&slow, hunt).assert_code(0).stdout.contains(warning));
+    run(&slow, hunt).assert_code(0);
 }
 
 #[test]

@@ -85,7 +85,7 @@ fn to_finding(node: &str) -> Finding {
         line_no: None,
         column: None,
         raw: String::new(),
-        what: "the node stopped responding for good, although no fault was in force".to_owned(),
+        what: "the node stopped responding for good".to_owned(),
         help: "look for a wait without a timeout, such as for a lost message; respond with error \
                11 if the node cannot serve a request, or pass --accept hang"
             .to_owned(),
