@@ -4,7 +4,7 @@
 //! outside `i64` and `u64` as a lossy float. On such a number, or on any error, parsing restarts on
 //! the **exact** path. That path splits each array and object into the source text of its members,
 //! and parses numbers from their text. It makes one pass per nesting level, up to
-//! [`JSON_DEPTH_MAX`].
+//! `JSON_DEPTH_MAX`.
 //!
 //! Any input yields a value or a [`ParseError`]. If an object repeats a key, the last value wins.
 
@@ -28,7 +28,7 @@ impl Value {
     /// Parses a single JSON value, which may be surrounded by whitespace.
     ///
     /// # Errors
-    /// Fails if the text is not valid JSON, or is nested deeper than [`JSON_DEPTH_MAX`].
+    /// Fails if the text is not valid JSON, or is nested deeper than `JSON_DEPTH_MAX`.
     pub fn from_json(text: impl AsRef<[u8]>) -> Result<Self, ParseError> {
         ParserState::default().parse(text.as_ref())
     }
@@ -62,7 +62,7 @@ impl JsonReader {
     /// Parses a single JSON value, which may be surrounded by whitespace.
     ///
     /// # Errors
-    /// Fails if the text is not valid JSON, or is nested deeper than [`JSON_DEPTH_MAX`].
+    /// Fails if the text is not valid JSON, or is nested deeper than `JSON_DEPTH_MAX`.
     pub fn read(&mut self, text: impl AsRef<[u8]>) -> Result<Value, ParseError> {
         self.0.grow_tables();
         self.0.parse(text.as_ref())

@@ -30,7 +30,7 @@ pub enum Command {
         by: LeaseHolder,
     },
     /// Marks a job as completed. The job and its result can be looked up until
-    /// [`COMPLETED_MAX`](crate::COMPLETED_MAX) more jobs have completed. Returns
+    /// `COMPLETED_MAX` more jobs have completed. Returns
     /// [`QueueResponse::Done`], even if retried with the same token.
     Complete {
         /// The job's id.
@@ -271,7 +271,7 @@ pub enum QueueResponse {
     /// A job.
     Job(Box<Job>),
     /// No job is ready, and a lease held by this connection expires in less than
-    /// [`SOON_MS`](crate::SOON_MS).
+    /// `SOON_MS`.
     DeadlineSoon,
     /// The command succeeded.
     Done,

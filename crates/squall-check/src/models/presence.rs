@@ -8,8 +8,8 @@
 //!
 //! | class | rule |
 //! |---|---|
-//! | `not-shown` | a user sent a heartbeat less than [`ONLINE_NS`] ago, but is not listed |
-//! | `ghost` | a user is listed but has sent no heartbeat for [`OFFLINE_NS`], or none at all |
+//! | `not-shown` | a user sent a heartbeat less than `ONLINE_NS` ago, but is not listed |
+//! | `ghost` | a user is listed but has sent no heartbeat for `OFFLINE_NS`, or none at all |
 //!
 //! Between these two limits, either result is valid. An update may take [`Options::spread_ns`] to
 //! reach other nodes. Reads that a fault may have affected are not checked, nor are users whose

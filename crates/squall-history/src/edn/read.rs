@@ -19,7 +19,7 @@ impl Value {
     /// Parses a single EDN form, which may be surrounded by whitespace and comments.
     ///
     /// # Errors
-    /// Fails if the text is not valid EDN, or is nested deeper than [`EDN_DEPTH_MAX`].
+    /// Fails if the text is not valid EDN, or is nested deeper than `EDN_DEPTH_MAX`.
     pub fn from_edn(text: impl AsRef<[u8]>) -> Result<Self, ParseError> {
         let mut reader = EdnReader::new(text.as_ref());
         let value = reader.next_form()?.ok_or_else(|| reader.error("expected a value"))?;

@@ -21,7 +21,7 @@ pub struct Options {
     /// [`Raft::recover`](squall_raft::Raft::recover). Default: `false`.
     pub recovers: bool,
     /// Interval at which the leader randomly reassigns voters and learners, to test membership
-    /// changes. Shuffling stops after [`SHUFFLES`] intervals. Default: `None`.
+    /// changes. Shuffling stops after `SHUFFLES` intervals. Default: `None`.
     pub shuffle: Option<Duration>,
     /// Request timeout. It limits how long the leader waits for a majority, and how long a follower
     /// waits for the leader. The outcome is then unknown. Default: 10 s.

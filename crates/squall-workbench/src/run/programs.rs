@@ -47,7 +47,7 @@ pub(crate) fn build_processes(
     build_with_input_logs(plan, habitat, None)
 }
 
-/// Like [`build_processes`], but also writes the input of each program to a file in `inputs`.
+/// Builds a World with programs, and writes the input of each to a file in `inputs`.
 ///
 /// # Errors
 /// If the plan refers to something that does not exist, or a process cannot be set up.

@@ -231,7 +231,7 @@ impl StandaloneProcess {
         self.send_observed(message, &mut None)
     }
 
-    /// Like [`Self::send_text`], and shows each turn in virtual time to a listener.
+    /// Like `send_text`, and shows each turn in virtual time to a listener.
     ///
     /// # Errors
     /// If the program fails meanwhile.

@@ -53,7 +53,7 @@ fn read_cpu_time(pid: u32) -> Option<Duration> {
     use sysinfo::{Pid, ProcessRefreshKind, ProcessesToUpdate, System};
 
     let pid = Pid::from_u32(pid);
-    let mut system = System::new();
+    let mut system = System::new().ok()?;
     let fields = ProcessRefreshKind::nothing().with_cpu();
     system.refresh_processes_specifics(ProcessesToUpdate::Some(&[pid]), false, fields);
     system.process(pid).map(|process| Duration::from_millis(process.accumulated_cpu_time()))
