@@ -18,6 +18,10 @@ impl NotVaried {
         Self { what: what.to_owned(), flag: flag.to_owned() }
     }
 
+    pub(super) fn mentions(&self, condition: &str) -> bool {
+        self.what.contains(condition)
+    }
+
     pub(crate) fn in_real_time() -> Self {
         Self::new("thread delays, split reads and the date", "--clock virtual")
     }

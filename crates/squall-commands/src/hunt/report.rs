@@ -282,7 +282,7 @@ impl HuntOutcome {
             "real_time": self.stress, "untried": Vec::from_iter(untried.iter().map(|it| it.0)),
             "untried_because": BTreeMap::from_iter(explained.copied()),
             "explored": self.finding.is_none().then(|| tally.thoroughness.to_json()),
-            "read_data": tally.has_read_data, "not_varied": scope.not_varied,
+            "read_data": tally.has_read_data, "not_varied": self.not_varied(),
             "strategy_events": tally.strategy_events, "tiny_runs": tally.tiny_runs,
             "observations": Vec::from_iter(self.observations().iter().map(Observed::to_json)),
             "responses": responses::to_json(&tally.functions), "accepted": accepted,
@@ -361,7 +361,7 @@ impl HuntOutcome {
         }
         self.write_search_stats(took, &mut out);
         if verdict == RunVerdict::Held {
-            NotVaried::write_row(&scope.not_varied, &mut out);
+            NotVaried::write_row(&self.not_varied(), &mut out);
         }
         self.counts.write_rows(&findings, &mut out);
         for (text, count) in self.accepted_counts() {
@@ -450,7 +450,7 @@ impl HuntOutcome {
             write_row("skipped", &pluralize(tally.skipped_tests, "test"), out);
         }
         responses::write_rows(&tally.functions, &mut |name, line| {
-            write_command_row(name, line, out)
+            write_command_row(name, line, out);
         });
         write_row("faults", &format_counts(&tally.faults), out);
         if let Some(runs) = tally.goals.get(RESTARTS) {
@@ -475,6 +475,18 @@ impl HuntOutcome {
             write_row("never ran", &escape_for_display(&text), out);
         }
         self.write_untried(out);
+    }
+
+    /// Returns the conditions that were the same in all runs. Only some runs on some servers get
+    /// lock switches by default.
+    fn not_varied(&self) -> Vec<NotVaried> {
+        let (mut list, tried) = (self.scope.not_varied.clone(), &self.tally.variations);
+        let name = Variation::LockSwitches.name();
+        let is_listed = list.iter().any(|entry| entry.mentions(&name));
+        if !tried.is_empty() && !tried.contains(&name) && !is_listed {
+            list.push(NotVaried::new(&name, &format!("--variations {name}")));
+        }
+        list
     }
 
     fn write_untried(&self, out: &mut String) {
