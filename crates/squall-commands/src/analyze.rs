@@ -37,7 +37,6 @@ pub fn run(args: &AnalyzeArgs) -> Result<u8, Failure> {
         wall_time,
         dir,
         subcommand: "analyze",
-        requested_faults: &[],
         minimal_plan: None,
         suggestion: None,
         real_time_reason: None,

@@ -104,7 +104,6 @@ fn replay_cluster(
         wall_time,
         dir,
         subcommand: "replay",
-        requested_faults: &[],
         minimal_plan: smallest.as_ref().and_then(MinimalPlan::shrink_result),
         suggestion: None,
         real_time_reason: why_real.as_deref(),

@@ -40,6 +40,9 @@ use crate::{new_finding, placeholders};
 /// How often to try a port that is not open yet.
 pub(crate) const PORT_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
+/// A server may close a connection that has been idle for this long, just as a request is sent.
+const IDLE_TIME_MIN: Duration = Duration::from_millis(500);
+
 /// Creates sessions and responds on their behalf.
 #[derive(Clone)]
 pub(crate) struct Connector {
@@ -278,9 +281,11 @@ impl Connector {
         mut requests: UnboundedReceiver<(Value, Submission)>,
     ) {
         let mut session = self.new_session(node, &client);
+        let mut answered_at: Option<Instant> = None;
         while let Some((request, submission)) = requests.recv().await {
             let deadline = submission.at + self.config.rpc_timeout();
             let _turn = self.errors.take_turn().await;
+            let was_idle = answered_at.is_some_and(|at| at.elapsed() >= IDLE_TIME_MIN);
             let request = Rc::new(request);
             let outcome = if Instant::now() >= deadline {
                 Err(refusal(
@@ -317,10 +322,27 @@ impl Connector {
                 Err(error) => Err(error),
             };
             let status = session.take_status();
+            if let Err(error) = &result
+                && !error.is_definite()
+                && status.is_none()
+                && !was_idle
+                && self.watches_responses()
+            {
+                self.errors.record_broken_response(node, &request, submission, error);
+            }
+            answered_at = Some(Instant::now());
             self.errors.count_response(&request, status.as_ref());
             self.errors.record_result(node, &request, submission, result.as_ref().err(), status);
             self.respond((node, &client), &request, self.lost_responses.filter(node, result));
         }
+    }
+
+    /// Returns whether hangs and broken responses count, as they do for an HTTP application.
+    fn watches_responses(&self) -> bool {
+        let RuntimeConfig { file, plan, .. } = &*self.config;
+        plan.knobs.checks.fail_on_errors
+            && !file.operations.is_empty()
+            && file.client.protocol().is_some()
     }
 
     /// Gives up a request that has timed out. Until the first fault, that of an application stays
@@ -333,10 +355,7 @@ impl Connector {
         exchange: Exchange,
     ) {
         self.errors.count_response(request, None);
-        let RuntimeConfig { file, plan, .. } = &*self.config;
-        let is_watched = plan.knobs.checks.fail_on_errors
-            && !file.operations.is_empty()
-            && file.client.protocol().is_some();
+        let is_watched = self.watches_responses();
         let Some(key) =
             is_watched.then(|| self.errors.record_overdue(node, request, submission)).flatten()
         else {

@@ -5,7 +5,7 @@ use std::time::Duration;
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
 use squall_workbench::hunt::{Depth, Limits};
-use squall_workbench::{CheckedRun, RunVerdict, check_run};
+use squall_workbench::{CheckedRun, Consequence, Observation, RunVerdict, check_run};
 
 use super::finding::SavedFinding;
 use super::report::HuntOutcome;
@@ -18,6 +18,14 @@ use crate::test::{DecidingRun, run_in_virtual_time};
 
 /// The verdict does not depend on shrinking, so a learner need not wait long for that of servers.
 const SHRINK_TIME: Duration = Duration::from_secs(6);
+/// A lesson's hunt is short, and its fixed runs test these things. Its caller handles Ctrl-C.
+const ACCEPTED: [Observation; 5] = [
+    Observation::IdleFault,
+    Observation::NeverServed,
+    Observation::NoReadData,
+    Observation::UndecidedRun,
+    Observation::Interrupted,
+];
 const UNREPEATED: &str = "a run failed, but passed when it was repeated. Remove what the seed does \
      not control, such as files outside the data directory";
 
@@ -115,18 +123,22 @@ pub fn find_unsaved_violation(words: &[String]) -> Result<Option<CheckedRun>, Fa
 
 /// Returns why a hunt has neither confirmed a failure nor passed.
 fn explain_inconclusive(outcome: &HuntOutcome) -> Option<String> {
-    let has = |verdict: RunVerdict| outcome.tally.verdicts.contains_key(verdict.as_str());
-    let is_unrepeated = match &outcome.finding {
-        Some(finding) if finding.checked.verdict != RunVerdict::Held => return None,
-        Some(_) => true,
-        None => outcome.tally.not_reproduced > 0 || outcome.has_unrepeated_failure,
-    };
-    if is_unrepeated {
+    if let Some(finding) = &outcome.finding {
+        return (finding.checked.verdict == RunVerdict::Held).then(|| UNREPEATED.to_owned());
+    } else if outcome.has_unrepeated_failure {
         return Some(UNREPEATED.to_owned());
-    } else if has(RunVerdict::Held) {
-        return None;
     }
 
-    let why = outcome.undecided.first().map_or("too few requests succeeded", |(_, why)| why);
-    Some(format!("no run gave a verdict: {why}"))
+    let observed = outcome.observations().into_iter().find(|it| {
+        it.kind.consequence() != Consequence::Harmless && !ACCEPTED.contains(&it.kind)
+    })?;
+    Some(match observed.kind {
+        Observation::NotReproduced => UNREPEATED.to_owned(),
+        Observation::NoVerdict => {
+            let undecided = outcome.undecided.first();
+            let why = undecided.map_or("too few requests succeeded", |(_, why)| why);
+            format!("no run gave a verdict: {why}")
+        }
+        _ => observed.describe(),
+    })
 }

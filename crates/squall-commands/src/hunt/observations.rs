@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use squall_terminal::out::{escape_for_display, pluralize, quote_path};
 use squall_terminal::stop;
 use squall_workbench::{Consequence, Observation, RunVerdict, describe_idle_faults};
-use squall_world::real::is_reserved_mark;
+use squall_world::real::{RESTARTS, is_reserved_mark};
 
 use super::report::{HuntOutcome, write_command_row, write_row};
 
@@ -159,6 +159,13 @@ impl HuntOutcome {
         let is_own = |name: &str| scope.has_program || scope.has_servers && !is_reserved_mark(name);
         for (name, _) in tally.goals.iter().filter(|(name, runs)| is_own(name) && **runs == 0) {
             all.push(Observed::new(Observation::NeverTrue, format!("sometimes {name}")));
+        }
+        // The report's counts show these two.
+        if tally.skipped_tests > 0 {
+            all.push(Observed::new(Observation::SkippedTests, ""));
+        }
+        if tally.goals.contains_key(RESTARTS) {
+            all.push(Observed::new(Observation::PolicyRestart, ""));
         }
         if tally.has_peer_messages == Some(false) {
             let text = "the nodes never sent each other a message, so no write was replicated";

@@ -60,7 +60,6 @@ impl FinishedRun {
             wall_time,
             dir: Some(dir),
             subcommand: "play",
-            requested_faults: &[],
             minimal_plan: smallest.shrink_result(),
             suggestion: None,
             real_time_reason: None,

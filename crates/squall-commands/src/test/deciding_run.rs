@@ -210,7 +210,6 @@ impl DecidingRun {
             wall_time: self.wall_time,
             dir: Some(&self.dir),
             subcommand: "test",
-            requested_faults: &[],
             minimal_plan: None,
             suggestion: None,
             real_time_reason: self.why_real.as_deref(),

@@ -7,6 +7,7 @@ mod junit;
 mod message_log;
 mod nearby;
 pub(crate) mod next_steps;
+mod notes;
 mod program;
 pub mod report;
 pub(crate) mod responses;
@@ -221,7 +222,6 @@ fn run_seed(
         wall_time,
         dir: Some(&run_dir.path),
         subcommand: "test",
-        requested_faults: &request.settings.fault_names(),
         minimal_plan: smallest.as_ref().and_then(MinimalPlan::shrink_result),
         suggestion: next.as_ref(),
         real_time_reason: request.timing.real_time_reason.as_deref(),

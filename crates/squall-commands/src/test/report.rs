@@ -11,13 +11,13 @@ use squall_check::{Outcome, Reason, Remedy, Verdict};
 use squall_history::{Kind, Value, strip_colors, wrap_text};
 use squall_workbench::hunt::outcomes_by_function;
 use squall_workbench::{
-    AssertionResult, CheckedRun, MinimizedPlan, Observation, POWER, RunVerdict,
-    is_fault_inapplicable, metric_value,
+    AssertionResult, CheckedRun, MinimizedPlan, Observation, RunVerdict, metric_value,
 };
-use squall_world::real::{APPLICATION_ERROR, CHECK_RUNS, is_reserved_mark};
+use squall_world::real::{APPLICATION_ERROR, CHECK_RUNS};
 use squall_world::{ClockKind, End, Finding, Plan};
 
 use super::next_steps::format_next_steps;
+use super::notes::Notes;
 use super::responses;
 use super::server_report as servers;
 use super::suggestion::{Suggestion, SuggestionGoal};
@@ -43,8 +43,6 @@ pub struct ReportData<'a> {
     pub(crate) dir: Option<&'a Path>,
     /// The subcommand that produced the report.
     pub(crate) subcommand: &'static str,
-    /// The requested faults, if known.
-    pub(crate) requested_faults: &'a [&'a str],
     /// The minimal plan that reproduces the violation, if known.
     pub(crate) minimal_plan: Option<&'a MinimizedPlan>,
     /// The suggested next command, if it is not a replay.
@@ -68,7 +66,6 @@ impl<'a> ReportData<'a> {
             wall_time,
             dir,
             subcommand,
-            requested_faults: &[],
             minimal_plan,
             suggestion,
             real_time_reason,
@@ -510,14 +507,11 @@ fn write_metrics(data: &ReportData<'_>, paint: Painter, out: &mut String) {
     row("operations", &format!("{invoked}: {ok} ok, {fail} failed, {info} unknown"));
     if checked.has_servers() {
         servers::report_rows(data.plan, checked).iter().for_each(|(name, text)| row(name, text));
-        responses::write_rows(&outcomes_by_function(data.plan, checked), &mut row);
         if data.subcommand == "analyze" && checked.goals.contains_key(CHECK_RUNS) {
             row("check", "its saved result is shown; squall replay runs it again");
         }
-    } else if let Some(functions) = &data.plan.knobs.clients.functions {
-        let functions = Vec::from_iter(functions.names()).join(", ");
-        row("functions", &format!("only {functions}: the node declares no others"));
     }
+    responses::write_rows(&outcomes_by_function(data.plan, checked), &mut row);
     if let Some(per_op) =
         metric_value(&checked.results, "msgs-per-op").filter(|_| !checked.has_servers())
     {
@@ -540,20 +534,12 @@ fn write_metrics(data: &ReportData<'_>, paint: Painter, out: &mut String) {
     for (at, line) in wrap_text(&faults, COLUMNS - MARGIN, "").iter().enumerate() {
         row(if at == 0 { "faults" } else { "" }, &line.replace('\u{a0}', " "));
     }
-    if checked.has_servers() {
-        for doubt in servers::fault_coverage_notes(data.plan, checked, data.requested_faults) {
-            let lines = wrap_text(&doubt, COLUMNS - MARGIN - 2, "");
-            row(
-                "",
-                &format!("{} {}", paint.warning("?"), lines.join(&format!("\n{:MARGIN$}  ", ""))),
-            );
-        }
-    } else {
-        write_fault_warnings(data, paint, &mut row);
-    }
+    Notes::of_run(data.plan, checked).write_rows(paint, &mut row);
     servers::errors(data).iter().for_each(|(name, text)| row(name, text));
+    if let Some(hint) = servers::power_loss_hint(checked) {
+        row("hint", &wrap_text(hint, COLUMNS - MARGIN, "").join(&format!("\n{:MARGIN$}", "")));
+    }
     write_acceptances(checked, &mut row);
-    write_unmet_goals(data, paint, &mut row);
     write_engine(data.plan, &mut row);
     let seconds = data.wall_time.as_secs_f64();
     // Real-time runs are not reproducible, so their hash is omitted.
@@ -576,56 +562,6 @@ fn write_acceptances(checked: &CheckedRun, row: &mut dyn FnMut(&str, &str)) {
     for acceptance in checked.accepted.iter().filter(|it| entries.insert(&it.entry)) {
         let lines = wrap_text(&escape_for_display(&acceptance.text), COLUMNS - MARGIN, "");
         row("accepted", &lines.join(&format!("\n{:MARGIN$}", "")));
-    }
-}
-
-/// Adds rows about triggers that never fired, and `sometimes` assertions that were never true.
-fn write_unmet_goals(data: &ReportData<'_>, paint: Painter, row: &mut dyn FnMut(&str, &str)) {
-    for unmet in &data.checked.unmet {
-        row("", &format!("{} {}", paint.warning("?"), escape_for_display(unmet)));
-    }
-    // The goals of built-in nodes include features that a workload never uses.
-    let goals = data.checked.goals.iter().filter(|_| data.plan.has_program());
-    let goals = goals.filter(|(name, _)| !data.plan.has_servers() || !is_reserved_mark(name));
-    for (name, _) in goals.filter(|(_, count)| **count == 0) {
-        row("never true", &format!("sometimes {}", escape_for_display(name)));
-    }
-}
-
-/// Adds rows about requested faults that did not occur or had no effect.
-fn write_fault_warnings(data: &ReportData<'_>, paint: Painter, row: &mut dyn FnMut(&str, &str)) {
-    let checked = data.checked;
-    // `power` is requested as `kill`.
-    let has_struck = |name| {
-        checked.faults.contains_key(name) || name == "kill" && checked.faults.contains_key(POWER)
-    };
-    let missing = data.requested_faults.iter().copied().filter(|name| !has_struck(*name));
-    let (impossible, missing): (Vec<_>, Vec<_>) =
-        missing.partition(|name| is_fault_inapplicable(data.plan, name));
-    if !impossible.is_empty() {
-        row("", &format!("{} disk faults do not apply to external programs", paint.warning("?")));
-    }
-    if !missing.is_empty() && checked.end == End::Done {
-        let text = format!("never injected: {}. To change that, increase", missing.join(", "));
-        row("", &format!("{} {text}", paint.warning("?")));
-        row("", "--time-limit, reduce --nemesis-interval, or try another --seed");
-    }
-
-    // In virtual time, a plain kill of a program comes only after a whole step.
-    let plan = data.plan;
-    let is_simulated_program = plan.clock == ClockKind::Virtual && plan.has_program();
-    let has_only_plain_kills =
-        checked.faults.contains_key("kill") && !plan.faults().any(|fault| fault.needs_file_hooks());
-    if checked.verdict == RunVerdict::Held && is_simulated_program && has_only_plain_kills {
-        row("", "no kill came within a handler; for that, add kill-between-writes");
-    }
-
-    if metric_value(&checked.results, "cut-messages").as_deref() == Some("0") {
-        let mark = paint.warning("?");
-        row("", &format!("{mark} the partitions had no effect: no message crossed them."));
-        if data.plan.knobs.nodes.bin.is_some() {
-            row("", "Messages sent via the nodes' own sockets or files bypass squall.");
-        }
     }
 }
 
@@ -719,6 +655,7 @@ pub(crate) fn format_json_output(data: &ReportData<'_>) -> (String, serde_json::
     if plan.has_servers() {
         line["errors"] = servers::errors_to_json(checked);
     }
+    line["observations"] = Notes::of_run(plan, checked).to_json(checked);
     line["responses"] = responses::to_json(&outcomes_by_function(plan, checked));
     (out, line)
 }

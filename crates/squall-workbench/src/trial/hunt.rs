@@ -12,6 +12,7 @@ use crate::plan::RunError;
 use crate::plan::generate::Clock;
 use crate::plan::settings::{Setting, Settings};
 use crate::search::hunt::{Depth, DismissalReason, FunctionOutcomes, Hunt, HuntRun, Limits};
+use crate::verdict::observations::{Observation, describe_idle_faults};
 use crate::verdict::results::RunVerdict;
 
 /// The result of [`Trial::hunt`]. It is displayed as its report.
@@ -26,6 +27,9 @@ pub struct HuntReport {
     /// The first failing run.
     pub finding: Option<TrialFinding>,
     has_held: bool,
+    has_read_data: Option<bool>,
+    /// The faults that the test has chosen.
+    requested: Vec<String>,
     functions: BTreeMap<String, FunctionOutcomes>,
     /// Whether restarts were left out because the node stores nothing.
     lacks_restarts: bool,
@@ -61,6 +65,7 @@ impl Trial {
             Hunt::with_own_node(settings, node, Depth::Full, Clock::Virtual, self.hunt_seed)?;
         let mut report = HuntReport {
             lacks_restarts: !hunt.stores_data() && !self.settings.is_fixed(Setting::Faults),
+            requested: self.requested_faults(),
             ..HuntReport::default()
         };
         if let Some(divergence) = self.find_divergence(&Arc::new(hunt.ordinary_plan(0)))? {
@@ -84,7 +89,7 @@ impl HuntReport {
     /// Passes if the hunt tested the guarantee and found no violation.
     ///
     /// # Panics
-    /// If there is a finding, the node is not deterministic, or some type of request always failed.
+    /// If there is a finding, the node is not deterministic, or something was not tested.
     #[track_caller]
     pub fn assert_held(&self) {
         assert!(self.finding.is_none() && self.obstacle().is_none(), "{self}");
@@ -93,6 +98,7 @@ impl HuntReport {
     fn add(&mut self, run: HuntRun) {
         self.runs += 1;
         self.has_held |= run.verdict == RunVerdict::Held;
+        self.has_read_data = self.has_read_data.max(run.has_read_data);
         for (kind, count) in run.faults {
             *self.faults.entry(kind).or_default() += count;
         }
@@ -110,10 +116,22 @@ impl HuntReport {
         let unserved = self.functions.iter().find(|(_, outcomes)| outcomes.is_never_served());
         let unserved = unserved.map(|(f, outcomes)| {
             let error = outcomes.error.as_deref().unwrap_or_default();
-            format!("not exercised: every {f} request failed, the first with {error}")
+            format!("every {f} request failed, the first with {error}")
         });
-        let idle = (!self.has_held).then(|| "not exercised: no run gave a verdict".to_owned());
-        self.divergence.clone().or(unserved).or(idle)
+        let is_empty = self.has_read_data == Some(false);
+        let observed = [
+            (Observation::NeverServed, unserved),
+            (Observation::NoVerdict, (!self.has_held).then(|| "no run gave a verdict".to_owned())),
+            (Observation::IdleFault, describe_idle_faults(&self.requested, &self.faults, &[])),
+            (Observation::NoReadData, is_empty.then(|| "no read returned data".to_owned())),
+        ];
+        self.divergence.clone().or_else(|| {
+            let mut decisive = observed.into_iter().map(|(kind, text)| (kind.best_verdict(), text));
+            decisive.find_map(|(verdict, text)| {
+                let text = text.filter(|_| verdict != RunVerdict::Held)?;
+                Some(format!("{}: {text}", verdict.as_str()))
+            })
+        })
     }
 }
 

@@ -27,6 +27,7 @@ use crate::saved::secrets::restore_secrets;
 use crate::search::minimize::{MinimizeOptions, minimize_with};
 use crate::search::sweep::{Summary, TWICE_EVERY};
 use crate::verdict::check::{CheckedRun, check_run};
+use crate::verdict::observations::{Observation, describe_idle_faults};
 use crate::verdict::results::RunVerdict;
 
 /// A test that runs a workload against a cluster of your own nodes, in virtual time and under
@@ -201,7 +202,8 @@ impl Trial {
     ///
     /// # Panics
     /// Panics at the first seed that fails, after shrinking and saving its run, or whose runs
-    /// diverge. Also panics if more than 3% of the seeds were not exercised.
+    /// diverge. Also panics if more than 3% of the seeds were not exercised, or if one of the
+    /// chosen faults never took effect.
     #[track_caller]
     pub fn assert_held(&self, seeds: Range<u64>) {
         let mut summary = Summary::default();
@@ -214,6 +216,7 @@ impl Trial {
                 panic!("{}", self.describe_failure(format!("with seed {seed}"), plan, checked));
             }
             *summary.verdicts.entry(checked.verdict).or_insert(0) += 1;
+            summary.faults.extend(checked.faults);
             if (seed - first).is_multiple_of(TWICE_EVERY)
                 && let Some(divergence) = expect(self.find_divergence(&plan))
             {
@@ -226,6 +229,14 @@ impl Trial {
             summary.verdict() == RunVerdict::Held,
             "too little happened in {idle} of {total} seeds to reach a verdict"
         );
+        if let Some(text) = describe_idle_faults(&self.requested_faults(), &summary.faults, &[]) {
+            let verdict = Observation::IdleFault.best_verdict();
+            assert!(verdict == RunVerdict::Held, "{}: {text}", verdict.as_str());
+        }
+    }
+
+    fn requested_faults(&self) -> Vec<String> {
+        self.settings.fault_names().into_iter().map(str::to_owned).collect()
     }
 
     fn plan(&self, seed: u64) -> Arc<Plan> {

@@ -24,6 +24,7 @@ use crate::verdict::fault_spans;
 use crate::verdict::hangs;
 use crate::verdict::liveness;
 use crate::verdict::maelstrom;
+use crate::verdict::observations::Observation;
 use crate::verdict::progress::{check_progress, is_baseline};
 use crate::verdict::recovery;
 use crate::verdict::requests;
@@ -46,6 +47,8 @@ pub struct CheckedRun {
     pub asserted: Vec<AssertionResult>,
     /// Findings about nodes and their output, deduplicated, each with its count.
     pub findings: Vec<(Finding, u64)>,
+    /// The kind of each of those findings.
+    pub finding_kinds: Vec<Observation>,
     /// The findings and anomalies that the plan accepts. They are not listed with the others.
     pub accepted: Vec<Acceptance>,
     /// Nodes that exited on their own.
@@ -405,6 +408,8 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
         }
     }
 
+    let finding_kinds = findings.iter().map(|(it, _)| circumstances.classify(it)).collect();
+
     let asserted = check_assertions(plan, &results);
     let verdict = apply_assertions(verdict, &asserted, has_begun);
     let mut faults = run.fault_counts;
@@ -418,6 +423,7 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
         promises: promised.guarantees,
         asserted,
         findings,
+        finding_kinds,
         accepted,
         exits: run.exits,
         goals: run.goals,

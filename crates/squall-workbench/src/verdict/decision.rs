@@ -28,7 +28,7 @@ pub(super) struct Circumstances<'a> {
 }
 
 impl Circumstances<'_> {
-    fn classify(&self, finding: &Finding) -> Observation {
+    pub(super) fn classify(&self, finding: &Finding) -> Observation {
         match Observation::from_code(finding.code).expect("every finding code has a row") {
             Observation::DuplicateResponse if !self.run.fault_spans.is_empty() => {
                 Observation::DuplicateAfterFault

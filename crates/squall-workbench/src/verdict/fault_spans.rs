@@ -20,6 +20,7 @@ use crate::verdict::run_record::RunRecord;
 /// The advice for a test in which a requested fault never took effect.
 pub const IDLE_FAULT_REMEDY: &str =
     "run longer (--time-limit), lower --nemesis-interval, or remove it from --nemesis";
+const NO_DISK_REMEDY: &str = "choose other faults: disk faults do not apply to external programs";
 
 /// Returns the periods in which faults were in force.
 ///
@@ -197,7 +198,9 @@ pub(crate) fn not_exercised_outcome(plan: &Plan, run: &RunRecord) -> Option<Outc
     let (counts, checks) = (&run.fault_counts, &plan.knobs.checks);
     let outcome = check_planned_faults(plan, counts).or_else(|| {
         let text = describe_idle_faults(&checks.requested_faults, counts, &checks.accepted)?;
-        (run.end == End::Done).then(|| idle_outcome(text, IDLE_FAULT_REMEDY))
+        let is_futile = checks.requested_faults.iter().any(|it| is_fault_inapplicable(plan, it));
+        let remedy = if is_futile { NO_DISK_REMEDY } else { IDLE_FAULT_REMEDY };
+        (run.end == End::Done).then(|| idle_outcome(text, remedy))
     })?;
 
     let text = outcome.reason.as_ref().map_or("", |reason| &reason.text);
@@ -219,7 +222,7 @@ fn check_planned_faults(plan: &Plan, counts: &BTreeMap<String, u64>) -> Option<O
     } else if waited {
         "make sure that the faults' triggers occur: compare \"when\" in the plan with the trace"
     } else if planned.iter().all(|name| is_fault_inapplicable(plan, name)) {
-        "choose other faults: disk faults do not apply to external programs"
+        NO_DISK_REMEDY
     } else {
         "use more nodes (--node-count) or more time (--time-limit)"
     };

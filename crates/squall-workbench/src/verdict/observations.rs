@@ -123,7 +123,7 @@ observations! {
     Bypass, "bypass", ["SQ17"], Unknown,
         "No fault could affect this traffic.";
     UnlistedStatus, "unlisted-status", ["SQ33"], Unknown,
-        "The cluster file does not say whether this status is right.";
+        "The cluster file does not say whether this response is right.";
     NeverServed, "never-served", [], NotExercised,
         "Some requests never succeeded, so the guarantee was not tested.";
     IdleFault, "idle-fault", [], NotExercised,
@@ -169,6 +169,26 @@ observations! {
         "A program that never syncs may be meant to survive only a kill.";
     NeverTrue, "never-true", [], Harmless,
         "A `sometimes` assertion measures coverage, and its condition may be impossible.";
+    MissedInjection, "missed-injection", [], Harmless,
+        "`idle-fault` covers a requested fault that never has one.";
+    UncrossedPartition, "uncrossed-partition", [], Harmless,
+        "The nodes may communicate only through services, or not at all.";
+    MildFaults, "mild-faults", [], Harmless,
+        "A test injects what it was asked for. A hunt goes further.";
+    UnmetTrigger, "unmet-trigger", [], Harmless,
+        "A corrected program may no longer send that message.";
+    UnsupportedRequests, "unsupported-requests", [], Harmless,
+        "It has declared that, and the report names what was left out.";
+    RefusingFollowers, "refusing-followers", [], Harmless,
+        "In many systems, only the leader serves clients.";
+    SkippedTests, "skipped-tests", [], Harmless,
+        "The other tests ran, and the report counts these.";
+    PolicyRestart, "policy-restart", [], Harmless,
+        "The cluster file allows that, and a logged exception still counts.";
+    ComputerStall, "computer-stall", [], Harmless,
+        "It can cause only timeouts, which then prove no violation.";
+    Nondeterminism, "nondeterminism", ["SQ08"], Harmless,
+        "Each run has its own verdict, although it may not replay.";
     MissingService, "missing-service", [], Harmless,
         "Tests may work offline. The report counts those that were skipped.";
     SkippedRuns, "skipped-runs", [], Harmless,

@@ -19,8 +19,8 @@ fn the_manual_lists_every_kind_with_its_consequence_and_reason() {
 #[test]
 fn every_documented_finding_code_has_exactly_one_row() {
     let headings = MANUAL.lines().filter_map(|line| line.strip_prefix("### ")?.split_once(':'));
-    // SQ08 compares two runs, and the codes with an E describe histories.
-    let codes = headings.map(|(code, _)| code).filter(|it| *it != "SQ08" && !it.starts_with('E'));
+    // The codes with an E describe histories.
+    let codes = headings.map(|(code, _)| code).filter(|it| !it.starts_with('E'));
     let codes = Vec::from_iter(codes);
     assert!(codes.contains(&"SQ33"));
 

@@ -73,7 +73,7 @@ struct Record {
     /// The requests with a 5xx status or without any, in the order in which they ended.
     failures: Vec<FailedRequest>,
     failure_counts: SortedMap<FailureKind, usize>,
-    /// The requests with any other status that the mapping lacks.
+    /// The requests with any other status that the mapping lacks, or with a broken response.
     unlisted: Vec<FailedRequest>,
     overdue: OverdueRequests,
     responses: u64,
@@ -121,6 +121,20 @@ impl Record {
 
     fn now_ms(&self) -> u64 {
         self.ms_at(Instant::now())
+    }
+
+    /// Describes a request that has just ended without a status.
+    fn new_failure(&self, node: usize, request: &Value, submission: Submission) -> FailedRequest {
+        FailedRequest {
+            node,
+            operation: operation_of(request).to_owned(),
+            kind: FailureKind::Other,
+            status: None,
+            text: String::new(),
+            history_ns: submission.history_ns,
+            sent_ms: self.ms_at(submission.at),
+            ended_ms: self.now_ms(),
+        }
     }
 
     const fn is_watching(&self) -> bool {
@@ -186,16 +200,7 @@ impl ErrorWatch {
         submission: Submission,
     ) -> Option<u64> {
         let mut record = self.record.borrow_mut();
-        let overdue = FailedRequest {
-            node,
-            operation: operation_of(request).to_owned(),
-            kind: FailureKind::Other,
-            status: None,
-            text: String::new(),
-            history_ns: submission.history_ns,
-            sent_ms: record.ms_at(submission.at),
-            ended_ms: record.now_ms(),
-        };
+        let overdue = record.new_failure(node, request, submission);
         record.is_watching().then(|| record.overdue.add(overdue))
     }
 
@@ -317,6 +322,21 @@ impl ErrorWatch {
         }
     }
 
+    /// Notes that a request ended without a whole HTTP response, although it did not time out.
+    pub(crate) fn record_broken_response(
+        &self,
+        node: usize,
+        request: &Value,
+        submission: Submission,
+        error: &Refusal,
+    ) {
+        let mut record = self.record.borrow_mut();
+        if record.is_watching() && record.unlisted.len() < RECORDS_MAX {
+            let failure = record.new_failure(node, request, submission);
+            record.unlisted.push(FailedRequest { text: error.text.clone(), ..failure });
+        }
+    }
+
     /// Returns whether every write of the load got a 4xx status that the mapping lacks.
     pub(crate) fn has_only_rejected_writes(&self, operations: &[OperationSpec]) -> bool {
         self.record.borrow().rejections.status_of_writes(operations).is_some()
@@ -397,8 +417,16 @@ fn operation_of(request: &Value) -> &str {
 }
 
 fn to_status_finding(request: &FailedRequest, config: &RuntimeConfig) -> Finding {
-    let code = request.status.as_ref().map_or(0, |status| status.code);
-    let operation = &request.operation;
+    let (operation, node) = (&request.operation, config.plan.nodes[request.node].clone());
+    let Some(code) = request.status.as_ref().map(|status| status.code) else {
+        let what = format!("the operation {operation} got a broken response");
+        let help = format!(
+            "read node-logs/{node}.log; if that is a regular outcome, add accept = \
+             [\"{operation} got a broken response\"] to the file"
+        );
+        return new_finding(UNLISTED_STATUS, node, what, request.text.clone(), &help);
+    };
+
     let what = format!("the operation {operation} got HTTP {code}, which its mapping lacks");
     let help = match config.file.settings.get("http") {
         Some(_) => format!(
@@ -407,7 +435,6 @@ fn to_status_finding(request: &FailedRequest, config: &RuntimeConfig) -> Finding
         ),
         None => format!("if that is a regular outcome, add accept = [\"HTTP {code}\"] to the file"),
     };
-    let node = config.plan.nodes[request.node].clone();
     new_finding(UNLISTED_STATUS, node, what, request.text.clone(), &help)
 }
 

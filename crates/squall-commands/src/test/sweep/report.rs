@@ -59,7 +59,8 @@ impl SweepReport<'_> {
         let verdict = match self.tally.summary.verdict() {
             RunVerdict::Held if is_cut => RunVerdict::Unknown,
             RunVerdict::Held if idle.is_some() => Observation::IdleFault.best_verdict(),
-            verdict => verdict,
+            verdict if self.tally.diverged_seeds.is_empty() => verdict,
+            verdict => verdict.max(Observation::Nondeterminism.best_verdict()),
         };
         if let Some(junit) = &mut self.tally.junit {
             idle.iter().for_each(|text| junit.add_idle_faults(text));
