@@ -65,8 +65,7 @@ impl Notes {
 
     /// Returns the list `observations` of `--json` output, which begins with the run's findings.
     pub(super) fn to_json(&self, checked: &CheckedRun) -> Value {
-        let findings = checked.findings.iter().map(|(finding, _)| finding.to_string());
-        let findings = checked.finding_kinds.iter().copied().zip(findings);
+        let findings = checked.observations.iter().cloned();
         let notes = self.0.iter().map(|note| (note.kind, note.text.clone()));
         let to_json = |(kind, text): (Observation, String)| json!({ "kind": kind.name(), "consequence": kind.consequence().name(), "text": text });
         findings.chain(notes).map(to_json).collect()

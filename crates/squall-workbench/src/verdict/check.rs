@@ -47,8 +47,8 @@ pub struct CheckedRun {
     pub asserted: Vec<AssertionResult>,
     /// Findings about nodes and their output, deduplicated, each with its count.
     pub findings: Vec<(Finding, u64)>,
-    /// The kind of each of those findings.
-    pub finding_kinds: Vec<Observation>,
+    /// The kind and the description of each of those findings.
+    pub observations: Vec<(Observation, String)>,
     /// The findings and anomalies that the plan accepts. They are not listed with the others.
     pub accepted: Vec<Acceptance>,
     /// Nodes that exited on their own.
@@ -408,7 +408,8 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
         }
     }
 
-    let finding_kinds = findings.iter().map(|(it, _)| circumstances.classify(it)).collect();
+    let observe = |(it, _): &(Finding, u64)| (circumstances.classify(it), it.to_string());
+    let observations = findings.iter().map(observe).collect();
 
     let asserted = check_assertions(plan, &results);
     let verdict = apply_assertions(verdict, &asserted, has_begun);
@@ -423,7 +424,7 @@ fn check_run_record(plan: &Plan, mut run: RunRecord, cores: CounterexampleSearch
         promises: promised.guarantees,
         asserted,
         findings,
-        finding_kinds,
+        observations,
         accepted,
         exits: run.exits,
         goals: run.goals,

@@ -48,6 +48,8 @@ def handle(post: str) -> int:
         return 409
     if BEHAVIOR in ("hangs", "stalls") and post in posts and first_repeat.acquire(blocking=False):
         time.sleep(3600 if BEHAVIOR == "hangs" else 5)
+    if BEHAVIOR == "disconnects" and post in posts and first_repeat.acquire(blocking=False):
+        return 0
     if BEHAVIOR == "fails-on-repeats" and post in posts:
         raise KeyError(post)
     if BEHAVIOR == "fails-in-thread" and post in posts:
@@ -74,6 +76,8 @@ def serve(link: socket.socket) -> None:
             status = 500
             if BEHAVIOR != "races-silently":
                 log_exception(f"Internal Server Error: {path}")
+        if status == 0:
+            return
         body = ERROR_PAGE if status == 500 else "{}"
         link.sendall(f"HTTP/1.0 {status} X\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
 

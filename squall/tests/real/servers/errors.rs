@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use crate::notes::observes;
 use crate::shell::{CommandOutput, Shell};
 
 const SERVER: &str = include_str!("erring_server.py");
@@ -186,4 +187,35 @@ fn a_request_that_never_ends_is_a_violation_but_a_slow_one_is_not() {
 
     let slow = hunt(&forum("stalls", "", ""), "--runs 1 --nemesis none");
     assert_says(slow.assert_code(0), "1 unanswered");
+}
+
+#[test]
+fn a_connection_that_closes_without_a_response_is_inconclusive() {
+    let remedy = "accept = [\"reply got a broken response\"]";
+    assert_says(test(&forum("disconnects", "", ""), "").assert_code(2), remedy);
+    test(&forum("disconnects", remedy, ""), "").assert_code(0);
+}
+
+// Observations: missed-injection, policy-restart, skipped-tests
+#[test]
+#[ignore = "slow: several runs of servers"]
+fn an_application_passes_with_a_note_on_each_harmless_event() {
+    let pause = "{ do = 'pause', at = '100ms', for = '50ms' }";
+    let reset = "{ do = 'reset', at = '300ms', for = '50ms' }";
+    let worker =
+        |script: &str| format!("nodes.worker = {{ run = '{script}', restart = 'always' }}");
+    let driver = |summary: &str| format!("drivers.api.run = 'echo {summary} in 0.01s'");
+    for (kind, noted, plain) in [
+        ("missed-injection", format!("faults = [{pause}, {reset}]"), format!("faults = [{pause}]")),
+        (
+            "policy-restart",
+            worker("test -f seen && sleep 9999; sleep 0.5; : > seen; false"),
+            worker("sleep 9999"),
+        ),
+        ("skipped-tests", driver("1 passed, 2 skipped"), driver("1 passed")),
+    ] {
+        let test = "test --cluster test.toml --clock virtual --seed 1 --time-limit 1 --recovery 2";
+        assert!(observes(&forum("correct", &noted, ""), test, kind), "{kind}");
+        assert!(!observes(&forum("correct", &plain, ""), test, kind), "{kind}");
+    }
 }

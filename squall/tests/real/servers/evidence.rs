@@ -11,12 +11,15 @@ use crate::shell::Shell;
 
 const KILL: &str = r#"faults = [{ do = "kill", nodes = ["n1"], at = "2s", for = "0.2s" }]"#;
 
+// Observations: refusing-followers
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn followers_may_refuse_requests() {
     run_cluster_test(&shell_with_set_servers(3, "append refuse", KILL), "test.toml")
         .assert_code(0)
         .assert_stdout_contains("n2, n3 refused requests from the start");
+    let plain = run_cluster_test(&shell_with_set_servers(1, "append plain", KILL), "test.toml");
+    assert!(!plain.assert_code(0).stdout.contains("refused requests from the start"));
     let lossy = shell_with_set_servers(2, "unsynced refuse", &KILL.replace("kill", "power"));
     run_cluster_test(&lossy, "test.toml")
         .assert_code(1)
@@ -121,6 +124,7 @@ fn logs_share_a_clock_with_faults_and_operations() {
     shell.run("view latest --out run.html").assert_code(0);
 }
 
+// Observations: computer-stall
 #[test]
 #[ignore = "needs namespaces and FUSE"]
 fn after_a_stall_timeouts_are_unknown_but_lost_data_is_still_broken() {
@@ -144,6 +148,11 @@ fn after_a_stall_timeouts_are_unknown_but_lost_data_is_still_broken() {
             .assert_code(code)
             .assert_stdout_contains("this computer paused the test");
     }
+
+    // Simulated servers cannot notice a stall, so nothing excuses the same two nodes.
+    let shell = shell_with_set_servers(2, "append plain", "");
+    let simulated = shell.run("test --seed 1 --cluster test.toml --clock virtual");
+    assert!(!simulated.assert_code(1).stdout.contains("this computer paused the test"));
 }
 
 #[test]
