@@ -152,6 +152,7 @@ impl Kernel {
                 Frame::NameRecords { records } => self.network.name_records = records,
                 Frame::ChangeTime { inode, changed } => self.disk.set_change_time(inode, changed),
                 Frame::SharedLocks { locks } => self.receive_locks(locks),
+                Frame::FollowView { can_lose_power } => self.follow_view(can_lose_power),
                 Frame::Pause => self.is_paused = true,
                 Frame::Resume => self.resume(),
                 Frame::StopAfter { operations, kinds } => {

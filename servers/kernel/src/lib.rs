@@ -65,7 +65,7 @@ pub use self::disk::view::{LOWER_LINK, TEMP_DIRS, UPPER_DIR, WHITEOUTS_DIR};
 pub use self::frames::{
     CallEffect, Command, Config, Container, CopiedFile, DelayPlan, DiskEvent, DiskFailure,
     EffectCounts, Frame, Mount, NEVER, NameRecord, PinnedDelay, RawStack, Relocation, Segment,
-    SharedLock, SqliteEvent, StallPoint, TURN_NS, Turn, Variations, Volume,
+    SharedLock, SqliteEvent, StallPoint, TURN_NS, Turn, Variations, ViewEvent, Volume,
 };
 pub use self::host::{Arg, Host, Program, Stat};
 pub use self::kernel::{DATA_DIR, INIT, Kernel, MISSING_SERVICES, SDK_DIR, SDK_STREAMS};

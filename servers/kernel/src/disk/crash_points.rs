@@ -8,6 +8,7 @@ use alloc::format;
 use alloc::string::String;
 
 use super::Disk;
+use super::paths::parent_of;
 use crate::calls::{Caller, Outcome, Stop};
 use crate::kernel::Kernel;
 use crate::scheduler::Wait;
@@ -93,7 +94,8 @@ impl Caller<'_> {
 
     /// Counts a completed change to a file, and stops the machine if squall waits for this one.
     pub(super) fn count_operation(&mut self, kind: Operation, verb: &str, path: &[u8]) {
-        let Some(name) = self.kernel.path_on_disk(path) else { return };
+        let in_view = || self.kernel.is_followed(path).then(|| &path[parent_of(path).len()..]);
+        let Some(name) = self.kernel.path_on_disk(path).or_else(in_view) else { return };
         self.kernel.count_operation(kind, verb, name);
     }
 }

@@ -63,6 +63,7 @@ impl Caller<'_> {
             self.record_owner(inode, creator);
         }
 
+        self.kernel.record_view_creation(&path.absolute, stat.mode);
         let event = || DiskEvent::Create { path: path.in_data(), mode: stat.mode, target };
         self.record_name_change(path, (Operation::Name, "creating"), event)?;
         self.kernel.report_disk(area, || DiskEvent::Number { path: path.in_data(), inode });
@@ -192,6 +193,7 @@ impl Caller<'_> {
             require(!removes_directory, ENOTDIR)?;
         }
 
+        self.prepare_view_change(&path.absolute, &path.entry)?;
         let contents =
             if self.is_open_lower_file(&path) { Contents::Keep } else { Contents::Discard };
         self.copy_up(&mut path, contents)?;
@@ -210,6 +212,7 @@ impl Caller<'_> {
         if is_directory {
             self.move_open_paths(&path.absolute, REMOVED_DIR, Moved::default());
         }
+        self.kernel.record_view_removal(&path.absolute);
         let event = || DiskEvent::Remove { path: path.in_data() };
         self.record_name_change(&path, (Operation::Name, "removing"), event)
     }
@@ -265,6 +268,8 @@ impl Caller<'_> {
         self.publish_creation(&to);
         let inode = from.entry.stat.map_or(0, |stat| stat.inode);
         self.kernel.publish_change(&to.absolute, to.entry.area, inode);
+        self.kernel.settle_view(&from.absolute);
+        self.kernel.settle_view(&to.absolute);
         let event = || DiskEvent::Link { from: from.in_data(), to: to.in_data() };
         self.record_name_change(&to, (Operation::Name, "linking"), event)
     }
@@ -279,6 +284,9 @@ impl Caller<'_> {
             self.require_no_volume(path)?;
         }
 
+        if from.entry.stat.is_some() {
+            self.prepare_view_rename(&from, &to)?;
+        }
         let replaced = self.stat_if_watching(&to);
         let replaces_directory = to.entry.kind() == S_IFDIR && !exchanges;
         self.prepare_rename(&mut from, &mut to, flags)?;
@@ -351,6 +359,7 @@ impl Caller<'_> {
         if parent_of(&from.absolute) != parent_of(&to.absolute) {
             self.touch_parent(&from.absolute)?;
         }
+        self.kernel.record_view_rename(&from.absolute, &to.absolute, exchanges);
         let event = || DiskEvent::Rename { from: from.in_data(), to: to.in_data(), exchanges };
         self.record_name_change(to, (Operation::Rename, "renaming a file to"), event)
     }

@@ -82,6 +82,7 @@ impl Caller<'_> {
             None if is_new => {
                 self.require_space(path.entry.area)?;
                 self.prepare_new_entry(&mut path)?;
+                self.prepare_view_change(&path.absolute, &path.entry)?;
                 real_flags |= O_CREAT;
             }
             None => return fail(ENOENT),
@@ -91,7 +92,12 @@ impl Caller<'_> {
                 let seen = self.stat_path(&path)?;
                 return self.open_fifo(stat.key(), seen, flags);
             }
-            Some(_) if may_write(flags) => self.prepare_for_writing(&mut path, flags)?,
+            Some(_) if may_write(flags) => {
+                if flags & O_TRUNC != 0 && path.entry.kind() == S_IFREG {
+                    self.prepare_view_change(&path.absolute, &path.entry)?;
+                }
+                self.prepare_for_writing(&mut path, flags)?;
+            }
             Some(_) => {}
         }
 
@@ -115,6 +121,7 @@ impl Caller<'_> {
         };
         let fd = self.install_real(real, &path, flags, inode)?;
         self.publish_for_descriptor(fd, IN_OPEN);
+        self.kernel.report_view_open(&path);
         if truncates {
             self.record_resize(fd, 0)?;
         }

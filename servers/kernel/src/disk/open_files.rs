@@ -12,7 +12,7 @@ use crate::calls::{Caller, Outcome, Stop, fail, require};
 use crate::descriptors::Object;
 use crate::memory::Buffers;
 use crate::scheduler::Wait;
-use crate::{Arg, Args, Call, DiskEvent, Frame, NEVER, StallPoint};
+use crate::{Arg, Args, Call, DiskEvent, Frame, NEVER, StallPoint, ViewEvent};
 
 /// The time that a sync takes. It is long enough for other machines to act meanwhile.
 const SYNC_NS: u64 = MILLISECOND;
@@ -110,8 +110,9 @@ impl Caller<'_> {
         self.check_alignment(fd, buffers, offset)?;
         let (file, flags) = (self.lookup(fd)?, self.file_of(fd)?.flags);
         let &mut RealFile { fd: real, area, .. } = self.real_file(fd)?;
-        let is_synced =
-            (flags & O_DSYNC != 0 || options & (RWF_DSYNC | RWF_SYNC) != 0) && area == Area::Data;
+        let followed = self.prepare_view_write(fd)?;
+        let is_synced = (flags & O_DSYNC != 0 || options & (RWF_DSYNC | RWF_SYNC) != 0)
+            && (area == Area::Data || followed.is_some());
         if is_synced {
             self.wait_for_media()?;
         }
@@ -145,14 +146,19 @@ impl Caller<'_> {
         let is_interrupted =
             self.kernel.is_paused && self.kernel.disk.crash_points.interrupts_writes;
         let is_synced = is_synced && !is_interrupted;
-        if self.kernel.reports_changes(area) && count > 0 {
+        if (self.kernel.reports_changes(area) || followed.is_some()) && count > 0 {
             let offset = match offset {
                 None => self.forward(Call::Lseek, [real, 0, SEEK_CUR])? - count,
                 Some(_) if flags & O_APPEND != 0 => self.stat_real_fd(real)?.size - count,
                 Some(offset) => offset,
             };
             bytes.truncate(count as usize);
-            self.kernel.report_disk(area, || DiskEvent::Write { file, offset, bytes, is_synced });
+            if let Some(path) = followed {
+                self.kernel.report_view(ViewEvent::Write { path, offset, bytes, is_synced });
+            } else {
+                let event = || DiskEvent::Write { file, offset, bytes, is_synced };
+                self.kernel.report_disk(area, event);
+            }
         }
         Ok(count)
     }
@@ -164,7 +170,8 @@ impl Caller<'_> {
             let (inode, path) = (real.inode, real.path.clone());
             let area = real.area;
             self.kernel.touch(&path, area, inode);
-            self.kernel.disk.set_dirty(inode, area == Area::Data);
+            let is_dirty = area == Area::Data || self.kernel.is_followed(&path);
+            self.kernel.disk.set_dirty(inode, is_dirty);
             self.count_operation(Operation::Write, verb, &path);
         }
         Ok(0)
@@ -173,6 +180,9 @@ impl Caller<'_> {
     pub(super) fn record_resize(&mut self, fd: u64, length: u64) -> Outcome {
         let (file, area) = (self.lookup(fd)?, self.real_file(fd)?.area);
         self.kernel.report_disk(area, || DiskEvent::Resize { file, length });
+        if let Some(path) = self.prepare_view_write(fd)? {
+            self.kernel.report_view(ViewEvent::Resize { path, length });
+        }
         self.record_change(fd, "resizing")
     }
 
@@ -182,6 +192,7 @@ impl Caller<'_> {
         }
         let &mut RealFile { fd: real, area, .. } = self.real_file(fd)?;
         self.prepare_change(area, true)?;
+        self.prepare_view_write(fd)?;
         self.forward(Call::Ftruncate, [real, length])?;
         self.record_resize(fd, length)
     }
@@ -206,6 +217,8 @@ impl Caller<'_> {
             _ => self.forward(Call::Fallocate, [real, mode, offset, length])?,
         };
         self.kernel.report_disk(area, || DiskEvent::Clear { file, offset, length });
+        let path = self.path_of(fd)?;
+        self.kernel.settle_view(&path);
         let size = self.stat_real_fd(real)?.size;
         self.record_resize(fd, size)
     }
@@ -244,13 +257,16 @@ impl Caller<'_> {
                 let path = path.clone();
                 self.complete_sync(DiskEvent::Sync { file }, &path)
             }
-            Object::Real(_) | Object::Log(_) => Ok(0),
+            Object::Real(_) => self.sync_in_view(file),
+            Object::Log(_) => Ok(0),
             _ => fail(EINVAL),
         }
     }
 
     pub(crate) fn sync(&mut self, _: Args) -> Outcome {
-        self.complete_sync(DiskEvent::SyncAll, crate::DATA_DIR.as_bytes())
+        self.complete_sync(DiskEvent::SyncAll, crate::DATA_DIR.as_bytes())?;
+        self.kernel.settle_view(b"");
+        Ok(0)
     }
 
     /// There is no cache that could follow the advice.

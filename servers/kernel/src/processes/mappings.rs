@@ -177,6 +177,9 @@ impl Caller<'_> {
             for file in self.mappings_within(range).iter().filter_map(|it| it.data_file) {
                 self.kernel.report_data(DiskEvent::Map { file });
             }
+            for file in self.mappings_within(range).iter().filter_map(|it| it.file) {
+                self.kernel.exclude_mapped_file(file);
+            }
         }
     }
 }

@@ -59,6 +59,8 @@ pub struct Environment {
     /// If present, the programs run on the shims instead of the layer. They then have no private
     /// view, snapshots, source lines or log of system calls.
     pub shims: Option<Arc<dyn ShimLauncher>>,
+    /// Whether the nodes' own files in the private view have crash points, and can lose power.
+    pub view_loses_power: bool,
     /// The log of a replay for the debugger, on the shims.
     #[doc(hidden)]
     pub observations: Option<ObservationLog>,

@@ -180,7 +180,9 @@ impl Simulation {
         else {
             return false;
         };
-        for loss in losses {
+        let view_losses = state.roll_back_view(node, loss);
+        let had_writes = had_writes || view_losses.is_some();
+        for loss in losses.into_iter().chain(view_losses.unwrap_or_default()) {
             state.observe(Observation::Effect(format!(
                 "{} loses {loss}",
                 state.machines[node].name
@@ -228,6 +230,7 @@ impl Simulation {
         for index in 0..state.machines.len() {
             state.execute(index, Request::Sync);
         }
+        state.begin_following_view();
     }
 
     /// See [`Machines::corrupt_file`](crate::Machines::corrupt_file).

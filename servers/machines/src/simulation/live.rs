@@ -14,6 +14,7 @@ use squall_kernel::{Config, Frame, Turn};
 
 use super::changed_files::VIEW_DIR;
 use super::mirror::Mirror;
+use super::view_mirror::{ViewMirror, upper_dir};
 use super::volumes::{discard_layer, fill_disks, layer_dir, tmpfs_dir};
 use crate::source_lines::LineReader;
 use crate::{Damage, PowerLoss, damage};
@@ -28,6 +29,8 @@ pub(super) enum Request {
     Sync,
     /// Discards unsynced changes. The machine's processes must have been killed.
     RollBack(PowerLoss),
+    /// Like `RollBack`, for its files in the view. Without a loss, they become durable instead.
+    RollBackView(Option<PowerLoss>),
     Corrupt(Damage, u64),
     /// Replaces all data durably. The machine's processes must have been killed.
     ReplaceFiles(BTreeMap<String, Vec<u8>>),
@@ -40,6 +43,7 @@ pub(super) enum Reply {
     Turn(Turn),
     Synced,
     RolledBack { had_writes: bool, losses: Vec<String> },
+    ViewRolledBack { new_files: Vec<PathBuf>, losses: Vec<String> },
     Corrupted { description: Option<String> },
     LayerDiscarded { files: Vec<PathBuf> },
 }
@@ -53,6 +57,9 @@ pub(crate) struct LiveMachine {
     /// The directory that a redeploy removes, if it is a container.
     pub(super) layer_dir: Option<PathBuf>,
     pub(super) mirror: Option<Mirror>,
+    /// The real directory with the changed files of the view.
+    pub(super) upper_dir: PathBuf,
+    pub(super) view_mirror: ViewMirror,
     /// Whether a power loss has replaced its files since its last turn.
     pub(super) has_new_inodes: bool,
     /// Whether replies include the file operations, and the changes that a power loss discards.
@@ -87,7 +94,17 @@ impl LiveMachine {
         turn.frames.push(Frame::Configure { config });
         turn.frames.extend(inodes);
         process.exchange(&turn)?;
-        Ok(Self { process, dir, tmpfs_dir, layer_dir, mirror, has_new_inodes: false, is_recorded })
+        Ok(Self {
+            process,
+            dir,
+            tmpfs_dir,
+            layer_dir,
+            mirror,
+            upper_dir: upper_dir(root),
+            view_mirror: ViewMirror::new(),
+            has_new_inodes: false,
+            is_recorded,
+        })
     }
 
     /// # Errors
@@ -104,6 +121,10 @@ impl LiveMachine {
                 let layer = self.layer_dir.as_ref().expect("only containers are redeployed");
                 let failed = |error| format!("has files that could not be removed: {error}");
                 Ok(Reply::LayerDiscarded { files: discard_layer(layer).map_err(failed)? })
+            }
+            Request::RollBackView(loss) => {
+                let failed = |error| format!("has files that could not be rolled back: {error}");
+                self.view_mirror.cut_power(&self.upper_dir, *loss, self.is_recorded).map_err(failed)
             }
             Request::Sync
             | Request::RollBack(_)
@@ -148,6 +169,11 @@ impl LiveMachine {
             let emptied = fs::remove_dir_all(dir).and_then(|()| fs::create_dir(dir));
             emptied.map_err(|_| "left files in a tmpfs that could not be removed")?;
         }
+        reply.frames.retain(|frame| {
+            let Frame::View { event } = frame else { return true };
+            self.view_mirror.apply(event);
+            false
+        });
         if let Some(mirror) = &mut self.mirror {
             reply.frames.retain(|frame| {
                 let Frame::Disk { event } = frame else { return true };
@@ -196,6 +222,8 @@ pub(super) fn execute_on_disk(
             mirror.unwrap_or(&mut unused).replace_files(files).map_err(failed)?;
             Reply::Synced
         }
-        (Request::Turn(_) | Request::DiscardLayer, _) => unreachable!("these need a machine"),
+        (Request::Turn(_) | Request::DiscardLayer | Request::RollBackView(_), _) => {
+            unreachable!("these need a machine")
+        }
     })
 }

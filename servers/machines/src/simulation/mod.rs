@@ -25,6 +25,8 @@ mod signals;
 mod snapshots;
 mod storms;
 mod variations;
+mod view_mirror;
+mod view_owners;
 mod volumes;
 
 use std::cell::RefCell;
@@ -72,6 +74,7 @@ pub(crate) use self::snapshots::image::Image;
 use self::storms::StormDetector;
 pub use self::storms::{Storm, StormLimit};
 pub(crate) use self::variations::draw_settings;
+use self::view_owners::ViewUse;
 use crate::{Exit, Links, SdkChunk};
 
 const DOMAIN: u64 = 0x6d61_6368_696e_6501;
@@ -144,6 +147,8 @@ struct State {
     is_over_quota: bool,
     /// The paths that the guest has changed, while [`Simulation::track_guest_changes`] is on.
     guest_changes: Option<SortedSet<PathBuf>>,
+    /// The number of files that power losses have brought back into the view.
+    restored_files: u64,
     missing_features: SortedSet<String>,
     environment: Environment,
     /// The installed files that have been read, each with whether it was executed.
@@ -159,6 +164,7 @@ struct Machine {
     view_changes: SortedMap<Vec<u8>, (u64, u64)>,
     /// The change times of those files, by inode number, unless they are modification times.
     change_times: SortedMap<u64, u64>,
+    view: ViewUse,
     locks: Locks,
     container: ContainerState,
     /// When it needs a turn even without input, in ms.
@@ -188,6 +194,7 @@ impl Machine {
             inbox: Vec::new(),
             view_changes: SortedMap::new(),
             change_times: SortedMap::new(),
+            view: ViewUse::default(),
             locks: Locks::default(),
             container: ContainerState::default(),
             deadline: 0,
@@ -293,6 +300,7 @@ impl Simulation {
             failure: None,
             is_over_quota: false,
             guest_changes: None,
+            restored_files: 0,
             missing_features: SortedSet::new(),
             environment,
             files_read: SortedMap::new(),
@@ -517,6 +525,7 @@ impl State {
         let (machine, mut turn) = (&mut self.machines[index], Turn::default());
         (turn.time, turn.wall_offset) = (self.now * TURN_NS, machine.wall_offset);
         turn.frames = std::mem::take(&mut machine.inbox);
+        turn.frames.extend(machine.view.pending.take());
         for (path, (inode, modified)) in std::mem::take(&mut machine.view_changes) {
             turn.frames.push(Frame::ViewChanged { path, inode, modified });
         }
@@ -607,6 +616,7 @@ impl State {
                     machine.change_times.insert(inode, changed);
                 }
             }
+            Frame::ViewUsed { path, is_change } => machine.view.add(path, is_change),
             Frame::SharedLocks { locks } => self.share_locks(index, locks),
             Frame::FileRead { path, is_program } => {
                 if let Some(path) = self.environment.path_for_guest(index, path) {

@@ -19,6 +19,7 @@
 //! - The parents of an upper entry are upper entries.
 
 mod copy_up;
+mod durability;
 mod listing;
 mod quota;
 mod sharing;
@@ -29,6 +30,7 @@ use alloc::sync::Arc;
 use alloc::vec::Vec;
 
 pub(super) use self::copy_up::Contents;
+use self::durability::Durability;
 pub(crate) use self::quota::PRIVATE_FILES_MAX;
 use self::quota::Quota;
 use self::sharing::Changes;
@@ -96,6 +98,7 @@ pub(crate) struct View {
     /// The paths at which this machine has bound Unix sockets that other machines must not see.
     socket_paths: Vec<Vec<u8>>,
     changes: Changes,
+    durability: Durability,
     quota: Quota,
 }
 

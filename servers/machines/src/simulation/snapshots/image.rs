@@ -10,6 +10,7 @@ use tempfile::TempDir;
 
 use super::super::live::{LiveMachine, data_dir};
 use super::super::mirror::Mirror;
+use super::super::view_mirror::{ViewMirror, upper_dir};
 use super::super::volumes::{layer_dir, tmpfs_dir};
 use super::BYTES_MAX;
 use super::files::Archive;
@@ -28,6 +29,7 @@ pub(crate) struct Image {
 struct SavedMachine {
     config: Config,
     mirror: Option<Mirror>,
+    view_mirror: ViewMirror,
     has_new_inodes: bool,
 }
 
@@ -60,6 +62,7 @@ impl Image {
             machines.push(SavedMachine {
                 config: config.clone(),
                 mirror: machine.mirror.clone(),
+                view_mirror: machine.view_mirror.clone(),
                 has_new_inodes: machine.has_new_inodes,
             });
         }
@@ -96,6 +99,8 @@ impl Image {
                 process: squall_layer::Machine::restore(&path, relocation.clone())?,
                 mirror: saved.mirror.as_ref().map(|it| it.relocated(dir.clone())),
                 dir,
+                upper_dir: upper_dir(root),
+                view_mirror: saved.view_mirror.clone(),
                 layer_dir: layer_dir(root, &saved.config),
                 tmpfs_dir: tmpfs_dir(root, &saved.config),
                 has_new_inodes: saved.has_new_inodes,

@@ -4,9 +4,11 @@
 //! wait, or for at most [`TURN_NS`], and replies with its own frames and its next deadline. Both
 //! sides come from the same build, so the encoding is not stable.
 
+mod primitives;
+
 use alloc::string::String;
 use alloc::vec::Vec;
-use core::net::{Ipv4Addr, SocketAddrV4};
+use core::net::SocketAddrV4;
 
 /// The deadline of a machine that waits only for input.
 pub const NEVER: u64 = u64::MAX;
@@ -289,6 +291,31 @@ wire! {
         Touch { inode: u64, modified: u64 },
         /// A sync of the file has failed. As on Linux, a later one does not retry its pages.
         SyncFailed { file: u64 },
+    }
+}
+
+wire! {
+    /// A change to a file of the view that can lose power; see `disk/view/durability.rs`. Paths are
+    /// absolute.
+    enum ViewEvent {
+        /// An existing file is about to change for the first time. These contents are durable.
+        Adopt { path: Vec<u8>, mode: u32, bytes: Vec<u8> },
+        /// A file was created.
+        Create { path: Vec<u8>, mode: u32 },
+        /// Bytes were written, and also synced if the file has `O_DSYNC`.
+        Write { path: Vec<u8>, offset: u64, bytes: Vec<u8>, is_synced: bool },
+        /// The length was set.
+        Resize { path: Vec<u8>, length: u64 },
+        /// A file was renamed.
+        Rename { from: Vec<u8>, to: Vec<u8> },
+        /// A file was removed.
+        Remove { path: Vec<u8> },
+        /// A sync of a file has completed.
+        Sync { path: Vec<u8> },
+        /// A sync of a directory has completed.
+        SyncDirectory { path: Vec<u8> },
+        /// All changes are durable, and each file will be adopted again.
+        Settle,
     }
 }
 
@@ -647,6 +674,12 @@ wire! {
         StopAfterSending,
         /// From a machine, all its locks on shared files. To a machine, those of all the others.
         SharedLocks { locks: Vec<SharedLock> },
+        /// The view counts as durable now. If it can lose power, its changes are reported.
+        FollowView { can_lose_power: bool },
+        /// Such a change.
+        View { event: ViewEvent },
+        /// A program has used a path at which it could keep data. Repetitions may be left out.
+        ViewUsed { path: Vec<u8>, is_change: bool },
     }
 }
 
@@ -670,92 +703,5 @@ impl Turn {
     pub fn decode(mut bytes: &[u8]) -> Option<Self> {
         let length = u32::take(&mut bytes)?;
         Self::take(&mut bytes.get(..length as usize)?)
-    }
-}
-
-macro_rules! integers {
-    ($($type:ty),*) => {$(
-        impl Wire for $type {
-            fn put(&self, out: &mut Vec<u8>) {
-                out.extend_from_slice(&self.to_le_bytes());
-            }
-
-            fn take(input: &mut &[u8]) -> Option<Self> {
-                Some(Self::from_le_bytes(input.split_off(..size_of::<Self>())?.try_into().ok()?))
-            }
-        }
-    )*};
-}
-
-integers!(u16, u32, u64);
-
-impl Wire for u8 {
-    fn put(&self, out: &mut Vec<u8>) {
-        out.push(*self);
-    }
-
-    fn take(input: &mut &[u8]) -> Option<Self> {
-        input.split_off_first().copied()
-    }
-
-    fn put_all(items: &[Self], out: &mut Vec<u8>) {
-        out.extend_from_slice(items);
-    }
-
-    fn take_all(count: usize, input: &mut &[u8]) -> Option<Vec<Self>> {
-        input.split_off(..count).map(<[Self]>::to_vec)
-    }
-}
-
-impl Wire for bool {
-    fn put(&self, out: &mut Vec<u8>) {
-        out.push(u8::from(*self));
-    }
-
-    fn take(input: &mut &[u8]) -> Option<Self> {
-        u8::take(input).map(|byte| byte != 0)
-    }
-}
-
-impl<T: Wire> Wire for Vec<T> {
-    fn put(&self, out: &mut Vec<u8>) {
-        (self.len() as u32).put(out);
-        T::put_all(self, out);
-    }
-
-    fn take(input: &mut &[u8]) -> Option<Self> {
-        T::take_all(u32::take(input)? as usize, input)
-    }
-}
-
-impl<T: Wire> Wire for Option<T> {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.is_some().put(out);
-        T::put_all(self.as_slice(), out);
-    }
-
-    fn take(input: &mut &[u8]) -> Option<Self> {
-        if bool::take(input)? { T::take(input).map(Some) } else { Some(None) }
-    }
-}
-
-impl Wire for String {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.as_bytes().to_vec().put(out);
-    }
-
-    fn take(input: &mut &[u8]) -> Option<Self> {
-        Self::from_utf8(Wire::take(input)?).ok()
-    }
-}
-
-impl Wire for SocketAddrV4 {
-    fn put(&self, out: &mut Vec<u8>) {
-        self.ip().to_bits().put(out);
-        self.port().put(out);
-    }
-
-    fn take(input: &mut &[u8]) -> Option<Self> {
-        Some(Self::new(Ipv4Addr::from_bits(u32::take(input)?), u16::take(input)?))
     }
 }
