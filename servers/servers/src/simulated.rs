@@ -119,6 +119,12 @@ impl SimulatedServers {
         self.runtime.borrow().simulation.load_started_ms()
     }
 
+    /// See [`Simulation::has_own_view_files`].
+    #[must_use]
+    pub fn has_own_view_files(&self) -> bool {
+        self.runtime.borrow().simulation.has_own_view_files()
+    }
+
     /// See [`Simulation::turns`].
     #[must_use]
     pub fn turns(&self) -> u64 {

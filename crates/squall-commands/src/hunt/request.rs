@@ -41,6 +41,7 @@ const SUBJECT_ORDER: &[&str] = &[
 ];
 
 /// A parsed and validated hunt command.
+#[derive(Clone)]
 pub(crate) struct HuntRequest {
     /// The settings that a hunt shares with `squall test`.
     pub(crate) test: TestRequest,

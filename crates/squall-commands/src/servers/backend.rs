@@ -111,6 +111,7 @@ pub(crate) fn convert_to_real_time(plan: &Plan) -> Result<Plan, Failure> {
     let overrides = Overrides { workload: Some(&plan.workload), client: knob.client.as_deref() };
     knob.network = ClusterFile::read(&knob.file, overrides)?.select_backend(None)?;
     knob.power &= check_power_loss(knob.network).is_ok();
+    knob.view_power = false;
 
     let mut events = Vec::new();
     for event in &plan.events {

@@ -25,16 +25,41 @@ const DEFAULT_FAULTS: [&str; 11] = [
     REDEPLOY,
 ];
 
+/// What is known about the files that servers keep outside `{dir}`.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ViewFiles {
+    /// No private view holds them, so no fault may affect them.
+    Unprotected,
+    /// No run has shown any.
+    Unseen,
+    /// A run has shown some, or the user has chosen the faults.
+    Assumed,
+}
+
+/// The faults of a hunt, and the others with the reason for leaving out each.
+#[derive(Clone, Debug)]
+pub(super) struct FaultChoice {
+    pub(super) faults: Vec<String>,
+    pub(super) left_out: Vec<(String, String)>,
+}
+
 pub(super) struct HuntedCluster<'a> {
     pub(super) file: &'a ClusterFile,
     pub(super) settings: &'a Settings,
     pub(super) network: Backend,
     pub(super) is_simulated: bool,
+    pub(super) view_files: ViewFiles,
 }
 
 impl HuntedCluster<'_> {
+    /// Returns the faults of a hunt without `--nemesis`.
+    pub(super) fn choose(&self, all: &[&str], scheduled: BTreeSet<String>) -> FaultChoice {
+        let faults = self.default_faults(scheduled);
+        FaultChoice { left_out: self.left_out(all, &faults, false), faults }
+    }
+
     /// Returns the default faults that apply, and the opt-in ones of the file's schedule.
-    pub(super) fn default_faults(&self, scheduled: BTreeSet<String>) -> Vec<String> {
+    fn default_faults(&self, scheduled: BTreeSet<String>) -> Vec<String> {
         let usual = DEFAULT_FAULTS.into_iter().filter(|name| self.obstacle(name).is_none());
         let usual = usual.filter(|name| self.file.fault_commands().all(|it| it.0 != *name));
         let mut names: Vec<_> = usual.map(str::to_owned).collect();
@@ -92,9 +117,13 @@ impl HuntedCluster<'_> {
             Family::LostResponse if retries == 0 && operations.all(|it| it.max_retries(0) == 0) => {
                 "the clients do not retry; see retries and retry in the cluster file"
             }
-            _ if needs_files && !self.file.uses_data_directory() => match self.file.is_compose() {
-                true => "no service has a volume of its own",
-                false => "no server uses {dir}",
+            family if needs_files && !self.file.uses_data_directory() => match self.view_files {
+                _ if self.file.is_compose() => "no service has a volume of its own",
+                ViewFiles::Unseen if family != Family::DiskFailure => {
+                    "no server uses {dir}, or changed a file of its own in a trial run"
+                }
+                ViewFiles::Assumed if family != Family::DiskFailure => return None,
+                _ => "no server uses {dir}",
             },
             _ => return None,
         };

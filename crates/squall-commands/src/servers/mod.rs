@@ -29,7 +29,7 @@ use squall_world::knobs::{Backend, ClusterKnob, Knobs};
 use squall_world::variations::Variation;
 use squall_world::{Bounds, ClockKind, EventPlan, Plan, Shape, World};
 
-use self::hunted_faults::HuntedCluster;
+use self::hunted_faults::{FaultChoice, HuntedCluster, ViewFiles};
 use self::schedule::Schedule;
 use self::simulation::Shims;
 use crate::cli::{FROM_FILE, TestArgs};
@@ -61,6 +61,8 @@ pub(crate) struct Cluster {
     pub(crate) requested_faults: Vec<String>,
     /// The faults that a hunt does not try, each with the reason.
     pub(crate) left_out: Vec<(String, String)>,
+    /// The faults that a hunt tries instead if a trial run shows files outside `{dir}`.
+    view_faults: Option<FaultChoice>,
     /// Whether the servers run in virtual time.
     pub(crate) is_simulated: bool,
     /// Their engine there, unless it is the system-call layer.
@@ -145,42 +147,55 @@ impl Cluster {
         hunt.accepted.clone_from(&settings.knobs.checks.accepted);
         hunt.fails_on_errors = settings.knobs.checks.fail_on_errors;
         let requested_faults = hunt.faults.clone();
-        let is_chosen = args.nemesis.is_some() || file.settings.get("nemesis").is_some();
-        let mut left_out = Vec::new();
-        if args.is_hunt {
-            let scope = HuntedCluster { file: &file, settings: &settings, network, is_simulated };
-            if !is_chosen {
-                hunt.faults = scope.default_faults(own_kinds);
-            }
-            left_out = scope.left_out(&custom_faults.all_names(), &hunt.faults, is_chosen);
-        }
+        let has_view = is_simulated && shims.is_none() && !file.is_compose();
+        let view_files = if has_view { ViewFiles::Unseen } else { ViewFiles::Unprotected };
+        let scope =
+            HuntedCluster { file: &file, settings: &settings, network, is_simulated, view_files };
+        let (left_out, view_faults) = choose_faults(scope, args, &mut hunt, own_kinds);
         hunt.custom_faults.request(&hunt.faults, &mut settings);
         let knob = ClusterKnob {
             file: path,
             client: args.client.clone(),
             network,
             power: false,
+            view_power: false,
             targets: file.targets(),
             keep_ports: args.keep_ports,
         };
-        let warm_up_ms = Arc::default();
-        let start_time = choose_start_time(args, is_simulated)?;
         let mut cluster = Self {
             knob,
             schedule,
             hunt,
             requested_faults,
             left_out,
+            view_faults,
             is_simulated,
             shims: shims.filter(|_| is_simulated),
             real_time_reason,
-            start_time,
-            warm_up_ms,
+            start_time: choose_start_time(args, is_simulated)?,
+            warm_up_ms: Arc::default(),
         };
         cluster.check_faults(&file)?;
         cluster.knob.power =
             cluster.needs_power_loss() || args.is_interactive && check_power_loss(network).is_ok();
+        cluster.knob.view_power = has_view && cluster.has_file_faults();
         Ok((cluster, settings))
+    }
+
+    /// Returns the cluster for a hunt on servers that keep files outside `{dir}`, if it differs.
+    fn with_view_faults(&self) -> Option<Self> {
+        let mut cluster = self.clone();
+        let FaultChoice { faults, left_out } = cluster.view_faults.take()?;
+        cluster.hunt.faults = faults;
+        cluster.left_out = left_out;
+        cluster.knob.power = cluster.needs_power_loss();
+        cluster.knob.view_power = true;
+        Some(cluster)
+    }
+
+    /// Returns whether a fault can cut the power, or waits for an operation on a file.
+    fn has_file_faults(&self) -> bool {
+        self.knob.power || self.find_fault_with(Property::NeedsDataDirectory).is_some()
     }
 
     /// Returns whether the test has any faults.
@@ -282,6 +297,32 @@ impl Cluster {
             faults::with_events(plan, self.schedule.0.clone())
         }
     }
+}
+
+/// Gives a hunt its default faults, unless the user has chosen some. Returns the faults that it
+/// leaves out, and the choice for servers with files outside `{dir}`, if that differs.
+fn choose_faults(
+    mut scope: HuntedCluster<'_>,
+    args: &TestArgs,
+    hunt: &mut ServerHunt,
+    scheduled: std::collections::BTreeSet<String>,
+) -> (Vec<(String, String)>, Option<FaultChoice>) {
+    if !args.is_hunt {
+        return (Vec::new(), None);
+    }
+    let custom_faults = hunt.custom_faults.clone();
+    let all = custom_faults.all_names();
+    let usual = scope.choose(&all, scheduled.clone());
+    if scope.view_files == ViewFiles::Unseen {
+        scope.view_files = ViewFiles::Assumed;
+    }
+    if args.nemesis.is_some() || scope.file.settings.get("nemesis").is_some() {
+        return (scope.left_out(&all, &hunt.faults, true), None);
+    }
+
+    let wider = scope.choose(&all, scheduled);
+    hunt.faults = usual.faults;
+    (usual.left_out, (wider.faults.len() > hunt.faults.len()).then_some(wider))
 }
 
 fn print_warnings(file: &ClusterFile, schedule: &Schedule, settings: &Settings) {

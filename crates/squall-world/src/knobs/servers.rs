@@ -56,6 +56,9 @@ pub struct ClusterKnob {
     pub network: Backend,
     /// Whether the disks can lose power.
     pub power: bool,
+    /// Whether the nodes' own files in the private view have crash points, and can lose power.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub view_power: bool,
     /// The nodes that serve clients.
     pub targets: Vec<String>,
     /// Whether `--keep-ports` was given.

@@ -60,6 +60,8 @@ mod simulation;
 mod sqlite;
 #[cfg(target_os = "linux")]
 mod startup_errors;
+#[cfg(target_os = "linux")]
+mod view_power;
 
 use std::fs;
 

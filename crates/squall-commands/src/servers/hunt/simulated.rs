@@ -38,15 +38,25 @@ pub(crate) fn search(
 ) -> Result<Result<HuntOutcome, Obstacle>, Failure> {
     let mut simulator = Simulator::new(&request.test)?;
     simulator.compares_boots = !hunt.is_brief;
+    simulator.spares_view = hunt.is_brief;
     simulator.results = (!hunt.is_brief).then(ResultTally::default);
     let first = hunt.empty_plan(&simulator, request.runs.start);
     let progress = Progress::start(request, "trial run without faults");
     let obstacle = simulator.run_trial(&first)?;
     let obstacle = obstacle.map(|why| why.save_if_not_ready(first.clone(), &request.test.store));
-    drop(progress);
     if let Some(why) = obstacle {
         return Ok(Err(why));
     }
+    let may_widen = !hunt.is_brief && !stop::is_requested();
+    let wider = may_widen.then(|| add_view_faults(request, &simulator, &first)).flatten();
+    drop(progress);
+    if let Some(wider) = wider {
+        // Machines that can lose power need other snapshots, which a new trial run tests.
+        drop(simulator);
+        ProcessPool::unpin_thread();
+        return search(&wider, &wider.server_hunt());
+    }
+
     let mut outcome = HuntOutcome::new(HuntScope::for_servers(request, &first, &hunt.faults));
     if request.test.is_json {
         print_stdout(&report::json_start_line(&outcome.scope))?;
@@ -67,6 +77,23 @@ pub(crate) fn search(
     // The report says so if the engine has no snapshots at all.
     let has_warned = first.knobs.servers.engine.is_some() || warn_about_boots(hunt, &simulator);
     search_after_trial(request, hunt, &simulator, outcome, has_warned)
+}
+
+/// Returns the request with the faults of disks, if only files outside `{dir}` call for them.
+fn add_view_faults(
+    request: &HuntRequest,
+    simulator: &Simulator<'_>,
+    plan: &Plan,
+) -> Option<HuntRequest> {
+    let cluster = request.test.cluster.as_ref()?.with_view_faults()?;
+    if !simulator.finds_view_files(plan.clone()) {
+        return None;
+    }
+
+    let mut wider = request.clone();
+    cluster.hunt.custom_faults.request(&cluster.hunt.faults, &mut wider.test.settings);
+    wider.test.cluster = Some(cluster);
+    Some(wider)
 }
 
 /// Returns whether the trial run suggests that the hunt can test nothing.

@@ -12,19 +12,25 @@ use squall_workbench::check_run;
 use squall_workbench::server_hunt::{Executor, ServerRun};
 use squall_world::Plan;
 
-use super::{Obstacle, RunOptions, Scratch, find_obstacle_with, run_trial_with, run_with};
+use super::{
+    Obstacle, RunOptions, Scratch, find_obstacle_with, run_trial_with, run_with, without_faults,
+};
 use crate::test::TestRequest;
 
 /// If this variable is set, every run is repeated without snapshots, and the two are compared.
 const VERIFY_VARIABLE: &str = "SQUALL_VERIFY_SNAPSHOTS";
 /// Servers that take longer than this to boot make their second trial run only from a snapshot.
 const SLOW_BOOT: Duration = Duration::from_secs(3);
+/// The length of the load that shows whether servers save files. It covers a save every 5 s.
+const VIEW_TRIAL_MS: u64 = 6_000;
 
 pub(crate) struct Simulator<'r> {
     request: &'r TestRequest,
     pub(crate) snapshots: Snapshots,
     /// Whether a second boot tests that runs repeat. A finding is always run again in any case.
     pub(crate) compares_boots: bool,
+    /// Whether faults leave the files outside `{dir}` alone, whatever the request says.
+    pub(crate) spares_view: bool,
     /// The results of the file's HTTP mapping in all runs so far, unless it is known to be right.
     pub(crate) results: Option<ResultTally>,
     has_no_success: AtomicBool,
@@ -43,6 +49,7 @@ impl<'r> Simulator<'r> {
             request,
             snapshots,
             compares_boots: true,
+            spares_view: false,
             results: None,
             has_no_success: AtomicBool::new(false),
             has_refused_write: AtomicBool::new(false),
@@ -57,6 +64,18 @@ impl<'r> Simulator<'r> {
             Some(results) => run_trial_with(cluster, plan, Some(self), results),
             None => Ok(find_obstacle_with(cluster, plan.clone(), Some(self), None)),
         }
+    }
+
+    /// Returns whether a node changes files of its own outside `{dir}` in a run without faults.
+    pub(crate) fn finds_view_files(&self, plan: Plan) -> bool {
+        let mut plan = without_faults(plan, VIEW_TRIAL_MS);
+        let cluster = self.request.cluster.as_ref();
+        plan.knobs.servers.warm_up_ms = cluster.and_then(|it| it.warm_up_ms.get().copied());
+        let snapshots = plan.knobs.servers.boot.is_some().then(|| self.snapshots.clone());
+
+        // Later runs report any failure.
+        let options = RunOptions { snapshots, ..RunOptions::default() };
+        run_with(&mut Arc::new(plan), options).is_ok_and(|ended| ended.has_own_view_files)
     }
 
     /// Fails if all runs together show a mistake in the mapping, as they may for a rare operation.
@@ -154,7 +173,11 @@ pub(super) fn run_and_check(plan: Plan, options: RunOptions<'_>) -> Result<Serve
 
 impl Executor for Simulator<'_> {
     fn plan(&self, seed: u64) -> Plan {
-        self.request.generate_plan(seed)
+        let mut plan = self.request.generate_plan(seed);
+        if let Some(knob) = &mut plan.knobs.servers.cluster {
+            knob.view_power &= !self.spares_view;
+        }
+        plan
     }
 
     fn run(&self, plan: Plan, branch_times_us: &[u64]) -> Result<ServerRun, Failure> {

@@ -87,6 +87,8 @@ struct EndedRun {
     cost: u64,
     load_started_ns: u64,
     boot_ms: u64,
+    /// Whether a node has changed files of its own outside its data directory, under load.
+    has_own_view_files: bool,
     activity: Vec<u8>,
 }
 
@@ -264,6 +266,8 @@ fn start(
     environment.project_dir = project.file.with_file_name("");
     environment.reports_calls = options.is_observed;
     environment.call_log = call_log;
+    environment.view_loses_power =
+        plan.knobs.servers.cluster.as_ref().is_some_and(|knob| knob.view_power);
     environment.snapshots = snapshots;
     environment.snapshot_times_us = branch_times_us.to_vec();
     if let Some(shims) = Shims::of(plan) {
@@ -306,6 +310,7 @@ fn run_with(plan: &mut Arc<Plan>, mut options: RunOptions<'_>) -> Result<EndedRu
     let cost = servers.turns();
     let load_started_ns = servers.load_started_ns();
     let boot_ms = servers.boot_ms();
+    let has_own_view_files = servers.has_own_view_files();
     let mut files = servers.finish(&mut report, history)?;
     files.retain(|(path, _)| !path.starts_with(&logs));
     if saved_in.is_some() && Shims::of(plan).is_some() {
@@ -322,7 +327,16 @@ fn run_with(plan: &mut Arc<Plan>, mut options: RunOptions<'_>) -> Result<EndedRu
             changes.deliver(&|change| change.is_tracked, Some(dir)).print("the check");
         }
     }
-    Ok(EndedRun { report, files, signals, cost, load_started_ns, boot_ms, activity })
+    Ok(EndedRun {
+        report,
+        files,
+        signals,
+        cost,
+        load_started_ns,
+        boot_ms,
+        has_own_view_files,
+        activity,
+    })
 }
 
 /// Makes a short run without faults twice. Returns the reason if it shows that the servers cannot
