@@ -86,10 +86,10 @@ pub use envelope::{Envelope, Symbol};
 pub use host::interruption::{Interruption, WriteFaults};
 pub use host::platform::*;
 pub use host::{
-    CHECKPOINT_BYTES_MAX, DATA_RACE, DataSnapshot, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX,
-    LOG_BYTES_MAX, LockedSpawn, MARKS_VARIABLE, OWN_TIME, ProbeResult, ProcessSpec, SHIM_VARIABLE,
-    SpawnError, SpawnMode, StandaloneError, StandaloneProcess, TurnListener, interrupt_programs_on,
-    with_spawn_lock,
+    CHECKPOINT_BYTES_MAX, DATA_RACE, DataSnapshot, HUNT_VARIABLE, HostIdentity,
+    LARGE_CHECKPOINT_BYTES_MAX, LARGE_DATA_VARIABLE, LINE_BYTES_MAX, LOG_BYTES_MAX, LockedSpawn,
+    MARKS_VARIABLE, OWN_TIME, ProbeResult, ProcessSpec, SHIM_VARIABLE, SpawnError, SpawnMode,
+    StandaloneError, StandaloneProcess, TurnListener, interrupt_programs_on, with_spawn_lock,
 };
 pub use host::{
     DriverHost, Factory, Finding, Host, HostInput, InProcess, LifecycleChange, Line, Notice, Op,

@@ -10,9 +10,18 @@ const squallCopiesMax = 32
 
 var squallData, _ = syscall.Getenv("SQUALL_DATA")
 
+var squallCopiesAfterOutput = syscall.SquallCopiesAfterOutput()
+
 func init() {
 	if syscall.SquallMarksCheckpoints() {
 		syscall.SquallBeforeSync = squallCheckpoint
+	}
+}
+
+// squallAfterOutput records what a kill right after a message would leave, whoever writes the files.
+func squallAfterOutput() {
+	if squallCopiesAfterOutput {
+		squallCheckpoint()
 	}
 }
 

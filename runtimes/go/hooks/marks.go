@@ -13,6 +13,12 @@ func SquallMarksCheckpoints() bool {
 	return squallVariable("SQUALL_CHECKPOINT_MARKS=") != ""
 }
 
+// SquallCopiesAfterOutput reports whether each message needs a checkpoint. Without a shim, any
+// output may end the turn, after which squall removes the copies.
+func SquallCopiesAfterOutput() bool {
+	return squallVariable("SQUALL_NATIVE_WRITES=") != "" && squallVariable("SQUALL_SHIM=") != ""
+}
+
 // SquallMark announces a checkpoint, whose entries have the given records.
 func SquallMark(names string) {
 	if path := squallVariable("SQUALL_SYNC_LOG="); path != "" {

@@ -264,6 +264,9 @@ pub(super) fn describe_fault(
     let power = if settings["power"] == true { " by a power loss" } else { "" };
     let how =
         match (what.as_str(), settings["after"].as_u64().filter(|_| settings["point"].is_null())) {
+            ("kill-between-writes", Some(count)) if settings["on_restart"] == true => {
+                format!("{power} after file operation {count} of its restart")
+            }
             ("kill-between-writes", Some(count)) => {
                 format!("{power} after file operation {count} of a step")
             }

@@ -228,6 +228,7 @@ pub(super) fn process_spec_with_env(
         shim::prepare_launch_with(spec, LaunchMode::from_plan(plan), has_hooks, &plan.nodes)?;
     shim::file_hooks::request_marks(&mut spec, plan);
     shim::file_hooks::request_native_writes(&mut spec, plan);
+    shim::file_hooks::allow_large_data(&mut spec, plan);
     report_syncs(&mut spec, plan)?;
     Ok(Some(spec))
 }

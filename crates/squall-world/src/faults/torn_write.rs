@@ -58,7 +58,18 @@ pub(super) const KILL_BETWEEN_WRITES: Fault = Fault {
         Property::NeedsVirtualTime,
         Property::NeedsDataDirectory,
     ],
-    keys: &["kind", "nodes", "power", "revives", "waits", "after", "sent", "operation", "point"],
+    keys: &[
+        "kind",
+        "nodes",
+        "power",
+        "revives",
+        "waits",
+        "after",
+        "sent",
+        "on_restart",
+        "operation",
+        "point",
+    ],
     draw: |random, nodes| {
         let (after, sent) = *random.pick(&CRASH_POINTS).expect("the table is not empty");
         let nodes = draw_one(random, nodes);

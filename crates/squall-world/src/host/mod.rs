@@ -23,10 +23,10 @@ pub use self::in_process::{DriverHost, Factory, InProcess, is_in_node};
 use self::interruption::{Interruption, InterruptionCause, WriteFaults};
 pub(crate) use self::process::platform;
 pub use self::process::{
-    CHECKPOINT_BYTES_MAX, DATA_RACE, DataSnapshot, HUNT_VARIABLE, HostIdentity, LINE_BYTES_MAX,
-    LOG_BYTES_MAX, LockedSpawn, MARKS_VARIABLE, OWN_TIME, ProbeResult, ProcessSpec, SHIM_VARIABLE,
-    SpawnError, SpawnMode, StandaloneError, StandaloneProcess, TurnListener, interrupt_programs_on,
-    with_spawn_lock,
+    CHECKPOINT_BYTES_MAX, DATA_RACE, DataSnapshot, HUNT_VARIABLE, HostIdentity,
+    LARGE_CHECKPOINT_BYTES_MAX, LARGE_DATA_VARIABLE, LINE_BYTES_MAX, LOG_BYTES_MAX, LockedSpawn,
+    MARKS_VARIABLE, OWN_TIME, ProbeResult, ProcessSpec, SHIM_VARIABLE, SpawnError, SpawnMode,
+    StandaloneError, StandaloneProcess, TurnListener, interrupt_programs_on, with_spawn_lock,
 };
 use crate::Envelope;
 use crate::faults::Skew;

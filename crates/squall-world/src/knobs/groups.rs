@@ -47,6 +47,8 @@ pub struct NodeKnobs {
     pub file_hooks: bool,
     /// Whether the file hooks also copy the data after each message and before each SQL statement.
     pub native_writes: bool,
+    /// Whether a data directory of more than 1 MiB gets checkpoints too, within a budget.
+    pub large_data: bool,
     /// The number of replicas in the `lww-kv` service.
     pub lww_replicas: Option<u64>,
     /// The number of nodes that have a twin. The twins are the last nodes.

@@ -30,6 +30,7 @@ impl World {
         actor.waits_for_disk = false;
         actor.may_halt = actor.disk_faults.iter().any(|(_, failure)| failure.justifies_halt());
         self.hash_event(5, id, 0);
+        self.watch_restart(id);
         self.apply_lifecycle_change(
             id,
             LifecycleChange::Start { incarnation, key },
@@ -98,7 +99,11 @@ impl World {
         let Some(host) = self.host_index(id) else { return };
         self.out.clear();
         let at = self.current_moment(e, lineage);
+        let is_kill = matches!(change, LifecycleChange::Kill { .. });
         self.hosts[host].life(at, id, change, &mut self.out);
+        if is_kill {
+            self.cancel_restart_watch(id, host);
+        }
         self.execute_outputs(e);
     }
 
@@ -111,6 +116,7 @@ impl World {
                 let at = self.current_moment(self.journal.next_line_number(), Lineage::default());
                 self.out.clear();
                 self.hosts[host].life(at, id, LifecycleChange::End, &mut self.out);
+                self.cancel_restart_watch(id, host);
                 self.execute_outputs(super::UNSOLICITED);
             }
         }

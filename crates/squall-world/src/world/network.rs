@@ -554,14 +554,14 @@ impl World {
             return None;
         };
         let (src, dest, id, name) = (envelope.src, envelope.dest, envelope.id, envelope.name);
-        let (sent, line_no) = (*sent, *line_no);
+        let (sent, route, line_no) = (*sent, *route, *line_no);
         let receiver = &self.actors[dest.index()];
         let lost = self.network.run_delivery_hook((*link, id), *transit, src == dest);
         // A message to an actor that is not up is lost, unless a real client is to find that out.
         let is_down = receiver.state != State::Up
             && (receiver.role != Role::Node || self.real_network.is_none());
         let lost = lost.or_else(|| is_down.then_some("down"));
-        if lost.is_none() && (receiver.is_busy || self.needs_service(envelope, *route, *transit)) {
+        if lost.is_none() && (receiver.is_busy || self.needs_service(envelope, route, *transit)) {
             self.hold_message(dest, slot);
             return Some(dest);
         }
@@ -572,7 +572,6 @@ impl World {
         }
         let host = receiver.host?;
         self.network.record_excess_delay(self.now.saturating_sub(due));
-        let route = *route;
         self.network.update_counts(route, |counts| counts.recv += 1);
         let e = self.journal.next_line_number();
         self.out.clear();
@@ -589,7 +588,8 @@ impl World {
         }
         let input = HostInput::Message { to: dest, envelope, name: text, src: from };
         let watch = self.triggers.is_armed().then(|| {
-            WriteWatch::start(&self.triggers, &self.plan, &receiver.name, &mut *self.hosts[host])
+            let node = (dest, &*receiver.name);
+            WriteWatch::start(&self.triggers, &self.plan, node, text, &mut *self.hosts[host])
         });
         if self.hosts[host].step(at, input, &mut self.out) == Progress::Busy
             && self.unflushed.last() != Some(&host)

@@ -1,5 +1,7 @@
 //! Faults that start on a trigger.
 
+use squall_node::ActorId;
+
 use super::{Event, World};
 use crate::edit::Edit;
 use crate::trigger::{Trigger, TriggerEvent};
@@ -11,6 +13,8 @@ pub(super) struct Triggers {
     fired: Vec<FiredTrigger>,
     /// The triggers that were still armed when the cluster healed.
     unfired: Vec<ArmedTrigger>,
+    /// The nodes that have been making checkpoints since their restart, and still await `init`.
+    pub(super) watched_restarts: Vec<ActorId>,
 }
 
 #[derive(Clone, Debug)]
@@ -50,9 +54,10 @@ impl Triggers {
         self.unfired.append(&mut self.armed);
     }
 
-    /// Returns `true` if any trigger is armed. If none is, events need not be matched.
+    /// Returns `true` if a trigger is armed or a restart is watched. Otherwise, events need not be
+    /// matched.
     pub(super) const fn is_armed(&self) -> bool {
-        !self.armed.is_empty()
+        !self.armed.is_empty() || !self.watched_restarts.is_empty()
     }
 
     /// Returns the faults that this node's next write starts, in the order of their arming.
@@ -70,7 +75,7 @@ impl Triggers {
 
     /// Matches an event against the armed triggers. `line` is the event's trace line.
     pub(super) fn match_event(&mut self, happening: TriggerEvent<'_>, line: u64) {
-        let Self { armed, fired, unfired: _ } = self;
+        let Self { armed, fired, .. } = self;
         armed.retain_mut(|armed| {
             if armed.trigger.matches(happening) {
                 armed.remaining_matches -= 1;

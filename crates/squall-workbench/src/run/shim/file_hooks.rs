@@ -5,11 +5,12 @@
 //! Python has them in `squall_hooks/checkpoints.py`, and Node.js in `hooks/checkpoints.cjs`.
 
 use squall_world::faults::Fault;
-use squall_world::{ClockKind, MARKS_VARIABLE, Plan, ProcessSpec};
+use squall_world::{ClockKind, LARGE_DATA_VARIABLE, MARKS_VARIABLE, Plan, ProcessSpec};
 
 use super::scripts;
 
-/// The environment variable that loads `native_writes.py` or `native_writes.cjs`.
+/// The environment variable that loads `native_writes.py` or `native_writes.cjs`, and that makes
+/// Go's hooks copy the data after each message.
 const NATIVE_WRITES_VARIABLE: &str = "SQUALL_NATIVE_WRITES";
 
 /// The functions of package `os` that change files, each with its source file.
@@ -52,7 +53,14 @@ pub(crate) fn request_native_writes(spec: &mut ProcessSpec, plan: &Plan) {
     }
 }
 
-/// Returns whether a prepared program is known to have hooks for the knob `native_writes`.
+/// Raises the limit on the size of the data that gets checkpoints, if the plan asks for that.
+pub(crate) fn allow_large_data(spec: &mut ProcessSpec, plan: &Plan) {
+    if plan.knobs.nodes.large_data {
+        spec.env.push((LARGE_DATA_VARIABLE.into(), "1".into()));
+    }
+}
+
+/// Returns whether a prepared program is known to have all hooks of the knob `native_writes`.
 pub(crate) fn can_watch_native_writes(spec: &ProcessSpec) -> bool {
     scripts::is_interpreted(&spec.program)
 }

@@ -15,12 +15,19 @@ use std::path::{Path, PathBuf};
 
 use squall_collections::SortedMap;
 
+use super::ProcessSpec;
 use super::protocol::TIMER_SERVICE;
 
 /// The environment variable that makes the hooks and the system-call layer write marks.
 pub const MARKS_VARIABLE: &str = "SQUALL_CHECKPOINT_MARKS";
 /// The size of a data directory above which it is no longer copied.
 pub const CHECKPOINT_BYTES_MAX: usize = 1 << 20;
+/// The environment variable that raises that limit to [`LARGE_CHECKPOINT_BYTES_MAX`].
+pub const LARGE_DATA_VARIABLE: &str = "SQUALL_LARGE_DATA";
+/// The size above which not even a program with [`LARGE_DATA_VARIABLE`] has its data copied.
+pub const LARGE_CHECKPOINT_BYTES_MAX: usize = 8 << 20;
+/// The total size of the large copies that one node may make in a run. Later steps get none.
+const LARGE_COPIES_BYTES_MAX: usize = 256 << 20;
 /// The line of a mark, without its newline.
 const MARK: &[u8] = br#"{"src":"","dest":"timer","body":{"type":"checkpoint"}}"#;
 
@@ -32,6 +39,8 @@ pub(super) type Files = SortedMap<PathBuf, Option<Vec<u8>>>;
 pub(super) struct Checkpoints {
     is_active: bool,
     is_too_large: bool,
+    /// The remaining bytes for copies that exceed [`CHECKPOINT_BYTES_MAX`].
+    large_budget: usize,
 }
 
 /// The copies that one step has made. Dropping this value removes them.
@@ -44,6 +53,12 @@ pub(super) struct Copies {
 }
 
 impl Checkpoints {
+    pub(super) fn for_program(spec: &ProcessSpec) -> Self {
+        let is_large = spec.env.iter().any(|(name, _)| name == LARGE_DATA_VARIABLE);
+        let large_budget = if is_large { LARGE_COPIES_BYTES_MAX } else { 0 };
+        Self { large_budget, ..Self::default() }
+    }
+
     pub(super) fn start(&mut self, data: &Path) {
         self.is_active = !self.is_too_large && fs::create_dir(directory(data)).is_ok();
     }
@@ -61,7 +76,11 @@ impl Checkpoints {
         }
         copies.last = read_files(data).ok()?;
         let bytes: usize = copies.last.values().flatten().map(Vec::len).sum();
-        self.is_too_large = bytes > CHECKPOINT_BYTES_MAX;
+        if bytes > CHECKPOINT_BYTES_MAX {
+            let copied = bytes.saturating_mul(copies.count);
+            self.large_budget = self.large_budget.saturating_sub(copied);
+            self.is_too_large = self.large_budget == 0 || bytes > LARGE_CHECKPOINT_BYTES_MAX;
+        }
         Some(copies)
     }
 }

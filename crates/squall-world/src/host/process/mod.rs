@@ -45,7 +45,9 @@ use squall_node::ActorId;
 
 use crate::clock::LoopWaker;
 
-pub use self::checkpoints::{CHECKPOINT_BYTES_MAX, MARKS_VARIABLE};
+pub use self::checkpoints::{
+    CHECKPOINT_BYTES_MAX, LARGE_CHECKPOINT_BYTES_MAX, LARGE_DATA_VARIABLE, MARKS_VARIABLE,
+};
 pub use self::findings::OWN_TIME;
 pub use self::interrupt::interrupt_programs_on;
 pub use self::lines::LINE_BYTES_MAX;

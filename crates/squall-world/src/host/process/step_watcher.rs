@@ -7,6 +7,7 @@
 use std::path::Path;
 use std::sync::OnceLock;
 
+use super::ProcessSpec;
 use super::checkpoints::{self, Checkpoints, Copies, Files};
 use super::protocol::TIMER_SERVICE;
 use super::torn_write::DirSnapshot;
@@ -35,6 +36,10 @@ pub(super) struct Step {
 }
 
 impl StepWatcher {
+    pub(super) fn for_program(spec: &ProcessSpec) -> Self {
+        Self { snapshot: None, checkpoints: Checkpoints::for_program(spec) }
+    }
+
     pub(super) fn watch_files(&mut self, data: &Path) {
         self.snapshot = DirSnapshot::take(data).ok();
     }

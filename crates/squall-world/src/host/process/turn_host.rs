@@ -85,13 +85,13 @@ impl<T: Transport> TurnHost<T> {
         Self {
             transport,
             clock: ProgramClock::new(spec.has_shim()),
+            watcher: StepWatcher::for_program(&spec),
             spec,
             node_info,
             budgets,
             log,
             input_log: None,
             incarnation: None,
-            watcher: StepWatcher::default(),
             line: Vec::new(),
         }
     }

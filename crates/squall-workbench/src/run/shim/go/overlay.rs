@@ -144,6 +144,10 @@ pub(super) fn add_file_hooks(source: &Path, files: &mut Files) {
 
     for (name, declaration) in GO_FUNCTIONS {
         let call = match declaration.contains("(f *File)") {
+            true if declaration.ends_with(" Write(") => {
+                "if f == Stdout { defer squallAfterOutput() } \
+                 else if f != Stderr { squallCheckpoint() }"
+            }
             true => "if f != Stdout && f != Stderr { squallCheckpoint() }",
             false => "squallCheckpoint()",
         };

@@ -145,6 +145,7 @@ impl Processes {
         self.poller.shared.budgets.add_node();
         let language = Language::guess(&spec.program, &spec.args);
         let clock = ProgramClock::new(spec.has_shim());
+        let watcher = StepWatcher::for_program(&spec);
         let node_info =
             NodeInfo { actor: identity.actor, name: Arc::clone(&identity.name), language };
         ProcessHost {
@@ -159,7 +160,7 @@ impl Processes {
             dying: None,
             clock,
             turns: None,
-            watcher: StepWatcher::default(),
+            watcher,
             line: Vec::new(),
             input_log: None,
             _keep_alive: None,
