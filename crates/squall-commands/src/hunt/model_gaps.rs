@@ -3,7 +3,6 @@
 //! `docs/hunt.md` compares each fault with its counterpart on Linux.
 
 use squall_workbench::POWER;
-use squall_world::faults::{self, Family};
 
 use super::report::HuntScope;
 use super::tally::HuntTally;
@@ -14,16 +13,7 @@ pub(super) fn list(scope: &HuntScope, tally: &HuntTally) -> Vec<String> {
         return Vec::new();
     }
     let has = |name: &str| tally.faults.contains_key(name);
-    let is_crash =
-        |name: &String| faults::find(name).is_some_and(|fault| fault.family == Family::Crash);
     let mut gaps = Vec::new();
-
-    if has(POWER) || tally.faults.keys().any(is_crash) {
-        gaps.push("kills do not aim at code that runs before init".to_owned());
-        if let Some(why) = &scope.hidden_writes {
-            gaps.push(format!("kills {why} (try --nemesis power)"));
-        }
-    }
 
     // Only the power losses that rely on the hooks can be partial.
     if has(POWER) && !scope.keeps_file_names {

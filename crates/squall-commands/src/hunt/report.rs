@@ -103,7 +103,7 @@ impl HuntScope {
             has_long_histories: hunt.has_long_histories(),
             keeps_file_names: hunt.has_power_loss() && !request.has_explicit_faults(),
             unsynced_file: hunt.unsynced_file().map(str::to_owned),
-            hidden_writes: hunt.hidden_writes().map(str::to_owned),
+            hidden_writes: hunt.hidden_writes(),
             has_program: request.test.settings.has_program(),
             lacks_restarts: !hunt.stores_data() && !request.has_explicit_faults(),
             ignored_files: hunt.ignored_files().to_vec(),

@@ -41,6 +41,10 @@ pub(super) fn describe(scope: &HuntScope, tally: &HuntTally) -> String {
         parts.push("losing unsynced renames and overwrites (--nemesis\u{a0}power)".to_owned());
     }
 
+    if !tally.strategies().contains_key("native-writes") {
+        parts.extend(scope.hidden_writes.clone());
+    }
+
     if tally.sizes.last() == Some(&1) {
         parts.push("several nodes (--node-count)".to_owned());
         names.retain(|name| faults::find(name).is_none_or(|it| it.family != Family::Partition));

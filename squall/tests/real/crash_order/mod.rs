@@ -48,6 +48,12 @@ impl Set {
         fs::set_permissions(self.shell.path(name), fs::Permissions::from_mode(0o755)).unwrap();
     }
 
+    fn edit(&self, old: &str, new: &str) {
+        let source = self.shell.read(self.program);
+        assert!(source.contains(old), "{source}");
+        self.install(self.program, &source.replace(old, new));
+    }
+
     fn hunt(&self, flags: &str, runs: u32, steps: &str) -> CommandOutput {
         let program = self.program;
         let flags = format!("--node-count 1 --seed 1 --runs {runs} --jobs 1 --json {flags}");
@@ -77,8 +83,7 @@ fn a_reply_before_its_write_loses_data(language: &Language) {
     assert!(trace.contains(r#""sent":"#) && !trace.contains(r#""after":"#), "{trace}");
     assert_eq!(set.assert_loses_data(TEARS, "reply append"), ["torn-write"]);
 
-    let verdict = set.assert_holds("", "append sync reply");
-    assert!(verdict["gaps"].to_string().contains("before init"), "{verdict}");
+    set.assert_holds("", "append sync reply");
 }
 test_each_language!(a_reply_before_its_write_loses_data);
 
@@ -105,7 +110,7 @@ fn kill_around_sqlite(language: &Language) {
     }
 
     let verdict = set.assert_holds(&flags, "begin clear refill commit reply");
-    assert!(!verdict["gaps"].to_string().contains("may miss"), "{verdict}");
+    assert!(verdict["strategies"]["native-writes"].is_null(), "{verdict}");
 }
 
 #[test]
@@ -211,8 +216,77 @@ fn a_pass_names_the_crashes_that_could_not_happen() {
         .assert_code(0)
         .assert_stdout_contains("no kill came within a handler");
 
-    let addition = "open(LOG + '.spare', 'wb').truncate(2 << 20)\nlog.seek(0)";
-    set.install("set.py", &set.shell.read("set.py").replace("log.seek(0)", addition));
-    let verdict = set.assert_holds(&format!("{KILLS} --time-limit 1"), "append reply");
-    assert!(verdict["gaps"].to_string().contains("once the data exceeds 1 MiB"), "{verdict}");
+    set.edit("log.seek(0)", "open(LOG + '.spare', 'wb').truncate(9 << 20)\nlog.seek(0)");
+    let hunt = format!("hunt g-set --bin ./set.py --node-count 1 --seed 1 --runs 3 {KILLS}");
+    let ended = run(&set.shell, &format!("{hunt} --time-limit 1 -- append reply"));
+    let report = ended.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(report.contains("kills within a step (keep the data below 8 MiB)"), "{report}");
+}
+
+/// Few and short runs, none of them reactive.
+const SHORT_KILLS: &str = "--nemesis kill-between-writes --no-shrink --time-limit 2 --rate 10";
+
+#[test]
+#[ignore = "slow: two hunts that copy megabytes"]
+fn a_kill_interrupts_a_step_although_the_data_exceeds_a_mebibyte() {
+    let set = Set::new(&crate::languages::PYTHON);
+    set.edit("log.seek(0)", "open(LOG + '.spare', 'ab').truncate(2 << 20)\nlog.seek(0)");
+    set.assert_loses_data(SHORT_KILLS, "reply append");
+    assert!(set.shell.read("store/latest/plan.json").contains("large_data"));
+    set.assert_holds(SHORT_KILLS, "append reply");
+}
+
+#[test]
+#[ignore = "slow: three hunts with many restarts"]
+fn a_kill_during_a_restart_loses_a_log_that_is_rewritten_in_place() {
+    const REPAIR: &str = "log.truncate(log.tell() - len(torn))";
+    const RECORDS: &str = "b''.join(line + b'\\n' for line in lines)";
+
+    let set = Set::new(&crate::languages::PYTHON);
+    let verdict = set.assert_holds(SHORT_KILLS, "append reply");
+    assert!(verdict["strategies"]["restart"].is_null(), "{verdict}");
+
+    set.edit(REPAIR, &format!("log.truncate(0)\nlog.write({RECORDS})"));
+    assert_eq!(set.assert_loses_data(SHORT_KILLS, "append reply"), ["kill-between-writes"]);
+    assert!(set.shell.read("store/latest/trace.jsonl").contains(r#""on_restart":true"#));
+
+    let set = Set::new(&crate::languages::PYTHON);
+    let new_log = "log = open(LOG + '.new', 'wb', buffering=0)";
+    set.edit(REPAIR, &format!("{new_log}\nlog.write({RECORDS})\nos.replace(LOG + '.new', LOG)"));
+    let verdict = set.assert_holds(SHORT_KILLS, "append reply");
+    assert!(verdict["strategies"]["restart"].is_u64(), "{verdict}");
+}
+
+/// Returns the set in Go, with system calls that bypass the hooks. Its step `sync` rewrites the log
+/// in place instead.
+fn set_with_system_calls() -> Set {
+    let set = Set::new(&crate::languages::GO);
+    set.edit("\"strings\"", "\"strings\"\n\"syscall\"");
+    set.edit("os.OpenFile(", "syscall.Open(");
+    set.edit("log.Truncate(", "syscall.Ftruncate(log, ");
+    set.edit(
+        r#"fmt.Fprintf(log, "%.0f\n", request.Body["element"])"#,
+        r#"syscall.Write(log, fmt.Appendf(nil, "%.0f\n", request.Body["element"]))"#,
+    );
+    let rewrite = "all, _ := os.ReadFile(path); syscall.Ftruncate(log, 0); syscall.Write(log, all)";
+    set.edit("_ = log.Sync()", rewrite);
+    set
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_reply_before_a_native_write_loses_data_in_go() {
+    let set = set_with_system_calls();
+    set.assert_loses_data(SHORT_KILLS, "reply append");
+    set.assert_holds(SHORT_KILLS, "append reply");
+}
+
+#[cfg(target_os = "linux")]
+#[test]
+#[ignore = "needs Go"]
+fn the_layer_kills_a_program_between_two_native_writes() {
+    let set = set_with_system_calls();
+    set.assert_loses_data(SHORT_KILLS, "append sync reply");
+    let verdict = set.assert_holds(SHORT_KILLS, "append reply");
+    assert!(verdict["strategies"]["native-writes"].is_u64(), "{verdict}");
 }

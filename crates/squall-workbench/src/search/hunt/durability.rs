@@ -1,13 +1,15 @@
 //! Decides whether the kills of a hunt also discard a program's unsynced writes, and finds the
-//! writes that bypass the file hooks.
+//! writes that need runs of their own: those of a restart, and those that bypass the file hooks.
 
 use std::fs;
 use std::path::Path;
 use std::sync::{Arc, OnceLock};
 
-use squall_world::{Bounds, CHECKPOINT_BYTES_MAX, End, Plan, World};
+use squall_world::{
+    Bounds, CHECKPOINT_BYTES_MAX, End, LARGE_CHECKPOINT_BYTES_MAX, Plan, RecordKind, World,
+};
 
-use super::{Hunt, plans};
+use super::{Hunt, crash_plans, plans};
 use crate::plan::RunError;
 use crate::plan::settings::Setting;
 use crate::run::clock::{describe_real_clock_use, findings};
@@ -23,8 +25,16 @@ pub(super) struct FileUsage {
     pub(super) sync_usage: SyncUsage,
     /// Whether the plans need the knob `native_writes`.
     pub(super) has_native_writes: bool,
-    /// See [`Hunt::hidden_writes`].
-    hidden_writes: Option<String>,
+    /// Whether the plans need the knob `large_data`.
+    pub(super) has_large_data: bool,
+    /// The result of [`checkpoint_obstacle`].
+    obstacle: Option<String>,
+    /// A file whose writes only the system-call layer can tell apart.
+    unwatched_file: Option<String>,
+    /// The result of [`Hunt::writes_at_restart`].
+    writes_at_restart: OnceLock<bool>,
+    /// The result of [`Hunt::kills_on_layer`].
+    kills_on_layer: OnceLock<bool>,
     layer_power: LayerPower,
     /// The result of [`Hunt::try_power_on_layer`], which short hunts do not need.
     passes_layer_trial: OnceLock<bool>,
@@ -71,11 +81,52 @@ impl Hunt {
         self.files.sync_usage == SyncUsage::Synced || self.settings.loses_power()
     }
 
-    /// Returns which of the programs' writes a kill cannot interrupt, as the end of a sentence
-    /// about kills, if a run without faults has shown any.
+    /// Describes the kills that the file hooks cannot produce, and what would allow them, if a run
+    /// without faults has shown any. A run of the strategy `native-writes` has such kills.
     #[must_use]
-    pub fn hidden_writes(&self) -> Option<&str> {
-        self.files.hidden_writes.as_deref()
+    pub fn hidden_writes(&self) -> Option<String> {
+        let FileUsage { obstacle, unwatched_file, .. } = &self.files;
+        obstacle.clone().or_else(|| {
+            let file = unwatched_file.as_ref()?;
+            Some(format!("kills between the writes to {file} (a longer hunt, on Linux)"))
+        })
+    }
+
+    /// Returns whether a restart can be killed between two changes. The first call performs a trial
+    /// run.
+    pub(super) fn writes_at_restart(&self) -> bool {
+        if !self.settings.has_program() || !self.uses_virtual_time() {
+            return false;
+        }
+
+        *self.files.writes_at_restart.get_or_init(|| {
+            let plan = Arc::new(crash_plans::restart_trial_plan(self));
+            let runner = self.lease_runner();
+            let Ok(report) = runner.run(&plan, self.bounds(), World::run) else { return false };
+            report.history.iter().any(|record| match record.what {
+                RecordKind::Fault { event, .. } => {
+                    plan.events[event].parameters.contains_key("on_restart")
+                }
+                _ => false,
+            })
+        })
+    }
+
+    /// Returns whether some runs have kills between writes on the system-call layer. The first call
+    /// may perform a trial run.
+    pub(super) fn kills_on_layer(&self) -> bool {
+        let is_wanted = self.files.unwatched_file.is_some() && self.files.obstacle.is_none();
+        if !is_wanted || squall_layer::executable().is_err() {
+            return false;
+        }
+
+        *self.files.kills_on_layer.get_or_init(|| {
+            let plan = Arc::new(crash_plans::layer_trial_plan(self));
+            let runner = self.new_runner(false);
+            let Ok(report) = runner.run(&plan, Bounds::WORKBENCH, World::run) else { return false };
+            let is_complete = report.end == End::Done && report.exits.is_empty();
+            is_complete && describe_real_clock_use(findings(&report)).is_none()
+        })
     }
 
     /// Returns whether some runs lose power on the system-call layer. The first call may perform a
@@ -141,13 +192,15 @@ impl Hunt {
         let mut is_tracked = true;
         let mut has_syncs = false;
         let mut unsynced = Vec::new();
-        let mut hidden_writes = None;
+        let mut files = FileUsage::default();
         for node in &plan.nodes {
             let data = dir.join("data").join(node);
             if !data.is_dir() {
                 continue;
             }
-            hidden_writes = hidden_writes.or_else(|| checkpoint_obstacle(&data));
+            let bytes = copyable_bytes(&data);
+            files.obstacle = files.obstacle.or_else(|| checkpoint_obstacle(bytes));
+            files.has_large_data |= is_full && bytes > Some(CHECKPOINT_BYTES_MAX as u64);
             has_syncs |= sync_log::has_own_syncs(&data);
 
             let Ok(loss) = PowerLoss::apply(&data) else { return Ok(FileUsage::default()) };
@@ -160,9 +213,7 @@ impl Hunt {
                 layer::runs(&spec) || is_full && file_hooks::can_watch_native_writes(&spec)
             });
             if !is_watched {
-                let text =
-                    format!("may miss the writes to {file}, which can bypass squall's hooks");
-                hidden_writes.get_or_insert(text);
+                files.unwatched_file.get_or_insert(file);
             }
         }
 
@@ -182,9 +233,8 @@ impl Hunt {
         Ok(FileUsage {
             sync_usage,
             has_native_writes: is_full && !is_tracked,
-            hidden_writes,
             layer_power,
-            passes_layer_trial: OnceLock::new(),
+            ..files
         })
     }
 
@@ -204,24 +254,35 @@ fn has_contents(path: &Path) -> bool {
         || sync_log::list_files(path).is_ok_and(|files| files.iter().any(|file| is_filled(file)))
 }
 
-/// Returns why a data directory gets no checkpoints, as the end of a sentence about kills.
-fn checkpoint_obstacle(data: &Path) -> Option<String> {
+/// Returns the total size of a directory's files, or `None` if it has anything that checkpoints
+/// cannot copy, such as a symbolic link.
+fn copyable_bytes(data: &Path) -> Option<u64> {
     let mut bytes = 0;
     let mut directories = vec![data.to_owned()];
     while let Some(directory) = directories.pop() {
-        for entry in fs::read_dir(directory).ok()?.flatten() {
-            let metadata = entry.metadata().ok()?;
+        for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+            let Ok(metadata) = entry.metadata() else { continue };
             if metadata.is_dir() {
                 directories.push(entry.path());
             } else if metadata.is_file() {
                 bytes += metadata.len();
             } else {
-                return Some("cannot interrupt a step, since the data has a link or a pipe".into());
+                return None;
             }
         }
     }
+    Some(bytes)
+}
 
-    let limit = CHECKPOINT_BYTES_MAX >> 20;
-    (bytes > CHECKPOINT_BYTES_MAX as u64)
-        .then(|| format!("cannot interrupt a step once the data exceeds {limit} MiB"))
+/// Describes the kills that are impossible for a result of [`copyable_bytes`], and the remedy.
+fn checkpoint_obstacle(bytes: Option<u64>) -> Option<String> {
+    let limit = LARGE_CHECKPOINT_BYTES_MAX >> 20;
+    let remedy = match bytes {
+        None => "keep links and pipes out of SQUALL_DATA".to_owned(),
+        Some(bytes) if bytes > LARGE_CHECKPOINT_BYTES_MAX as u64 => {
+            format!("keep the data below {limit} MiB")
+        }
+        Some(_) => return None,
+    };
+    Some(format!("kills within a step ({remedy})"))
 }

@@ -18,6 +18,7 @@
 //! a pool, but every finding is confirmed with ordinary hosts.
 
 mod caveats;
+mod crash_plans;
 mod director;
 mod durability;
 mod guide;

@@ -188,13 +188,19 @@ fn settings_for_size(scope: &RunScope<'_>, size: usize, clients_factor: u64) -> 
     Settings { faults: Vec::new(), ..settings }
 }
 
-fn generate_plan(hunt: &Hunt, settings: &Settings, seed: u64, traffic: &TrafficSummary) -> Plan {
+pub(super) fn generate_plan(
+    hunt: &Hunt,
+    settings: &Settings,
+    seed: u64,
+    traffic: &TrafficSummary,
+) -> Plan {
     let mut plan = plan_with(settings, seed, hunt.clock, traffic);
     let has_hooks =
         settings.has_program() && hunt.faults.iter().any(|fault| fault.waits_for_write());
     plan.knobs.hunt = true;
     plan.knobs.nodes.file_hooks |= has_hooks;
     plan.knobs.nodes.native_writes |= hunt.files.has_native_writes;
+    plan.knobs.nodes.large_data |= hunt.files.has_large_data;
     (node_profile(settings).intensify)(&mut plan.knobs.workload);
     if settings.has_program() {
         // A fork server cannot change Python's hash seed between runs.
@@ -354,7 +360,8 @@ pub(super) fn power_trial_plan(hunt: &Hunt) -> Plan {
     plan
 }
 
-fn power_settings(hunt: &Hunt) -> Settings {
+/// Returns the settings of a short run with a light load, and without faults.
+pub(super) fn short_settings(hunt: &Hunt) -> Settings {
     let mut settings = settings_for_size(&RunScope::whole(hunt), CLUSTER_SIZES[0], 1);
     let profile = node_profile(&settings);
     if !hunt.settings.is_fixed(Setting::Rate) {
@@ -364,7 +371,11 @@ fn power_settings(hunt: &Hunt) -> Settings {
     if !hunt.settings.is_fixed(Setting::TimeLimit) {
         settings.time_limit_ms = POWER_RUN_MS.max(profile.seconds[0] * 1_000);
     }
+    settings
+}
 
+fn power_settings(hunt: &Hunt) -> Settings {
+    let mut settings = short_settings(hunt);
     settings.knobs.nodes.shim = true;
     settings.knobs.nodes.layer = true;
     settings.knobs.nodes.power = true;

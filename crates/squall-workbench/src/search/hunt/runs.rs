@@ -12,8 +12,8 @@ use super::scope::RunScope;
 use super::script::Script;
 use super::strategy::Strategy;
 use super::{
-    BASELINE_INTERVAL, Decisions, DismissalReason, Hunt, HuntFinding, HuntRun, ShouldStop, plans,
-    verdict,
+    BASELINE_INTERVAL, Decisions, DismissalReason, Hunt, HuntFinding, HuntRun, ShouldStop,
+    crash_plans, plans, verdict,
 };
 use crate::plan::RunError;
 use crate::plan::settings::Setting;
@@ -149,6 +149,12 @@ impl Hunt {
             }
             (Some(strategy @ Strategy::Power), _) => {
                 return scheduled(strategy, plans::power_plan(self, seed));
+            }
+            (Some(kind @ Strategy::Restart), _) => {
+                return scheduled(kind, crash_plans::restart_plan(self, seed, &mut random));
+            }
+            (Some(kind @ Strategy::NativeWrites), _) => {
+                return scheduled(kind, crash_plans::native_writes_plan(self, seed, &mut random));
             }
             (Some(Strategy::Tiny), _) => {
                 return self.perform_tiny(runner, &scope, (number, 0), should_stop);

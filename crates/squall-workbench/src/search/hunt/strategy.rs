@@ -7,7 +7,8 @@
 use std::sync::LazyLock;
 
 use self::Strategy::{
-    Branch, Handover, LongHistory, Power, Reactive, Recovery, Scheduled, Services, Tiny,
+    Branch, Handover, LongHistory, NativeWrites, Power, Reactive, Recovery, Restart, Scheduled,
+    Services, Tiny,
 };
 use super::guide::SEED_RUNS;
 use super::scope::{CHALLENGE_RUNS, RunScope};
@@ -33,6 +34,11 @@ const FIRST_BLOCKS: u64 = 2;
 /// services, and for other nodes.
 const SERVICES_ONLY_INTERVAL: u64 = 6;
 const SERVICES_INTERVAL: u64 = 48;
+/// The first run with kills during restarts, and the distance between two of them.
+const FIRST_RESTART_RUN: u64 = 3;
+const RESTART_INTERVAL: u64 = 16;
+/// The first run with kills between writes on the system-call layer.
+const FIRST_NATIVE_WRITES_RUN: u64 = 7;
 /// The number of tiny runs before each of the first runs that may have any. Each further run below
 /// [`EARLY_RUNS`] has [`EARLY_TINY_RUNS`], which cost about as much as it does, and a later one
 /// has one.
@@ -60,6 +66,8 @@ pub(super) enum Strategy {
     LongHistory,
     Services,
     Power,
+    Restart,
+    NativeWrites,
     Tiny,
 }
 
@@ -75,6 +83,8 @@ impl Strategy {
             LongHistory => "long-history",
             Services => "services",
             Power => "power",
+            Restart => "restart",
+            NativeWrites => "native-writes",
             Tiny => "tiny",
         }
     }
@@ -105,6 +115,13 @@ impl Strategy {
         if is_power_run && Power.applies(scope) {
             return Some(Power);
         }
+        let is_native_run = number >= FIRST_NATIVE_WRITES_RUN && (number + 1).is_power_of_two();
+        if is_native_run && NativeWrites.applies(scope) {
+            return Some(NativeWrites);
+        }
+        if number % RESTART_INTERVAL == FIRST_RESTART_RUN && Restart.applies(scope) {
+            return Some(Restart);
+        }
 
         let offset = number.checked_sub(SEED_RUNS)?;
         let block = offset / BLOCK_RUNS;
@@ -127,6 +144,10 @@ impl Strategy {
             LongHistory => may_direct,
             Services => scope.faults.iter().any(|fault| fault.affects_services()),
             Power => scope.allows(FaultKind::Kill) && scope.hunt.loses_power_on_layer(),
+            Restart => scope.allows(FaultKind::KillBetweenWrites) && scope.hunt.writes_at_restart(),
+            NativeWrites => {
+                scope.allows(FaultKind::KillBetweenWrites) && scope.hunt.kills_on_layer()
+            }
             Tiny => plans::may_walk(scope),
         }
     }
