@@ -286,7 +286,7 @@ fn a_reply_before_a_native_write_loses_data_in_go() {
 #[ignore = "needs Go"]
 fn the_layer_kills_a_program_between_two_native_writes() {
     let set = set_with_system_calls();
-    set.assert_loses_data(SHORT_KILLS, "append sync reply");
+    set.assert_loses_data(SHORT_KILLS, "sync append reply");
     let verdict = set.assert_holds(SHORT_KILLS, "append reply");
     assert!(verdict["strategies"]["native-writes"].is_u64(), "{verdict}");
 }

@@ -14,9 +14,11 @@ use crate::plan::settings::Settings;
 /// The numbers of changes that precede a kill. Rewriting a file in place takes only two.
 const CHANGE_COUNTS: &[u64] = &[1, 1, 1, 1, 2, 2, 3, 4, 5, 6];
 /// The number of kills that wait for an ordinary step in a run on the layer.
-const LAYER_KILLS: u64 = 8;
-/// The time for which each added kill keeps its node down.
+const LAYER_KILLS: u64 = 4;
+/// A request to a node that is down occupies its client for the rest of a short run. Crashes are
+/// therefore brief, and there are spare clients.
 const DOWNTIME_US: u64 = 20_000;
+const CLIENTS_FACTOR: u64 = 8;
 
 /// Returns a plan whose only faults are crashes, each with a further kill during the restart.
 pub(super) fn restart_plan(hunt: &Hunt, seed: u64, random: &mut Random) -> Plan {
@@ -37,8 +39,9 @@ pub(super) fn native_writes_plan(hunt: &Hunt, seed: u64, random: &mut Random) ->
     let mut plan = plan_on_layer(hunt, crash_settings(hunt), seed);
     add_restart_kills(&mut plan, CHANGE_COUNTS, random);
 
-    let period_us = plan.phases.main_ms * 1_000 / (LAYER_KILLS + 1);
-    for number in 1..=LAYER_KILLS {
+    // The kills begin halfway, so that there is acknowledged data to lose.
+    let period_us = plan.phases.main_ms * 1_000 / (2 * LAYER_KILLS);
+    for number in LAYER_KILLS..2 * LAYER_KILLS {
         let node = random.pick(&plan.nodes).expect("a plan has nodes").clone();
         let kill = add_kill(&mut plan, &node, number * period_us, pick(random, CHANGE_COUNTS));
         if number.is_multiple_of(2) {
@@ -50,7 +53,7 @@ pub(super) fn native_writes_plan(hunt: &Hunt, seed: u64, random: &mut Random) ->
 
 /// Returns a plan without faults that shows whether the programs can run on the layer.
 pub(super) fn layer_trial_plan(hunt: &Hunt) -> Plan {
-    plan_on_layer(hunt, short_settings(hunt), 0)
+    plan_on_layer(hunt, short_settings(hunt, CLIENTS_FACTOR), 0)
 }
 
 fn plan_on_layer(hunt: &Hunt, mut settings: Settings, seed: u64) -> Plan {
@@ -65,14 +68,22 @@ fn plan_on_layer(hunt: &Hunt, mut settings: Settings, seed: u64) -> Plan {
 
 /// Includes torn writes, because some programs repair their files only after one.
 fn crash_settings(hunt: &Hunt) -> Settings {
-    let mut settings = short_settings(hunt);
+    let mut settings = short_settings(hunt, CLIENTS_FACTOR);
     settings.faults.clone_from(&hunt.faults);
     settings.faults.retain(|fault| matches!(fault.kind, Kill | KillBetweenWrites | TornWrite));
     settings
 }
 
-/// Adds a kill during the restart of each node that an event of the plan crashes.
+/// Shortens the crashes of a plan, and adds a kill during the restart of each of their nodes.
 fn add_restart_kills(plan: &mut Plan, change_counts: &[u64], random: &mut Random) {
+    for crash in &mut plan.events {
+        crash.for_us = DOWNTIME_US;
+        // So short a fault would rarely meet a write, and then be a plain kill.
+        if crash.kind == TornWrite {
+            crash.parameters.insert("waits".to_owned(), true.into());
+        }
+    }
+
     for crash in plan.events.clone() {
         let nodes = crash.parameters.get("nodes").and_then(Value::as_array);
         for node in nodes.into_iter().flatten().filter_map(Value::as_str) {

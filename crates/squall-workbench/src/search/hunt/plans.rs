@@ -361,8 +361,8 @@ pub(super) fn power_trial_plan(hunt: &Hunt) -> Plan {
 }
 
 /// Returns the settings of a short run with a light load, and without faults.
-pub(super) fn short_settings(hunt: &Hunt) -> Settings {
-    let mut settings = settings_for_size(&RunScope::whole(hunt), CLUSTER_SIZES[0], 1);
+pub(super) fn short_settings(hunt: &Hunt, clients_factor: u64) -> Settings {
+    let mut settings = settings_for_size(&RunScope::whole(hunt), CLUSTER_SIZES[0], clients_factor);
     let profile = node_profile(&settings);
     if !hunt.settings.is_fixed(Setting::Rate) {
         let highest = profile.rates.iter().max().copied().unwrap_or(POWER_RUN_RATE);
@@ -375,7 +375,7 @@ pub(super) fn short_settings(hunt: &Hunt) -> Settings {
 }
 
 fn power_settings(hunt: &Hunt) -> Settings {
-    let mut settings = short_settings(hunt);
+    let mut settings = short_settings(hunt, 1);
     settings.knobs.nodes.shim = true;
     settings.knobs.nodes.layer = true;
     settings.knobs.nodes.power = true;
