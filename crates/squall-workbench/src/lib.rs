@@ -50,7 +50,7 @@ pub use run::difference::Difference;
 pub use run::errors::ERRORS;
 pub use run::history::format_client_history;
 pub use run::launchers::SharedLaunchers;
-pub use run::power::{ProgramDisk, set_disk_factory};
+pub use run::power::{DataLoss, ProgramDisk, set_disk_factory};
 pub use run::programs::{ProcessEnvironment, build_with_input_logs, process_spec};
 #[doc(hidden)]
 pub use run::recorded::{ListenerFactory, recorded_process_spec, run_recorded};

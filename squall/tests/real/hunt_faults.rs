@@ -44,6 +44,54 @@ def add(msg):
 node.on('read')(lambda msg: node.reply(msg, {'type': 'read_ok', 'value': elements}))";
 const SET_HUNT: &str = "hunt g-set --bin ./node.py --node-count 1 --no-shrink";
 
+/// A set in one file, which it replaces for each element. It runs `SYNC` after the rename.
+#[cfg(target_os = "linux")]
+const RENAMED_SET: &str = "
+import json, os
+path = node.data + '/set'
+elements = json.load(open(path)) if os.path.exists(path) else []
+directory = os.open(node.data, os.O_RDONLY)
+@node.on('add')
+def add(msg):
+    elements.append(msg['element'])
+    with open(path + '.new', 'w') as file:
+        json.dump(elements, file)
+        file.flush()
+        os.fsync(file)
+    os.replace(path + '.new', path)
+    SYNC
+    node.reply(msg, {'type': 'add_ok'})
+node.on('read')(lambda msg: node.reply(msg, {'type': 'read_ok', 'value': elements}))";
+
+/// A set in a synced journal. It copies each element to a cache, runs `SYNC`, and then overwrites
+/// the number of elements that it need not read from the journal. Losing both writes is harmless.
+#[cfg(target_os = "linux")]
+const CACHED_SET: &str = "
+import json, os
+journal, cache, count = [
+    os.open(node.data + name, os.O_RDWR | os.O_CREAT | flag)
+    for name, flag in [('/journal', os.O_APPEND), ('/cache', os.O_APPEND), ('/count', 0)]]
+def load(file):
+    return [json.loads(line) for line in os.pread(file, 1 << 20, 0).split(b';')[:-1]]
+logged = load(journal)
+elements = set(load(cache) + logged[sum(load(count)):])
+def remember(new):
+    os.write(cache, b''.join(b'%d;' % element for element in new))
+    SYNC
+    os.pwrite(count, b'%9d;' % len(logged), 0)
+remember(elements - set(load(cache)))
+for file in journal, cache, count:
+    os.fsync(file)
+@node.on('add')
+def add(msg):
+    os.write(journal, b'%d;' % msg['element'])
+    os.fsync(journal)
+    logged.append(msg['element'])
+    elements.add(msg['element'])
+    remember([msg['element']])
+    node.reply(msg, {'type': 'add_ok'})
+node.on('read')(lambda msg: node.reply(msg, {'type': 'read_ok', 'value': sorted(elements)}))";
+
 /// A node that forwards its requests to n0, one at a time, and waits for each for up to `SECONDS`.
 const SERIAL_FORWARDER: &str = "
 queue = []
@@ -101,6 +149,32 @@ fn a_sync_before_the_flush_loses_an_acknowledged_write() {
         let shell = install_python(&journaled_set(&sync, ":"));
         assert!(run(&shell, &hunt).assert_code(0).verdict()["faults"]["power"].is_u64());
     }
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "slow: two hunts that reach the system-call layer"]
+fn a_default_hunt_finds_an_unsynced_rename() {
+    let hunt = format!("{SET_HUNT} --seed 1 --runs 34 --rate 10 --time-limit 3 --json");
+    let shell = install_python(&RENAMED_SET.replace("SYNC", "pass"));
+    assert!(finding(&run(&shell, &hunt))["faults"]["power"].is_u64());
+
+    let shell = install_python(&RENAMED_SET.replace("SYNC", "os.fsync(directory)"));
+    let verdict = run(&shell, &hunt).assert_code(0).verdict();
+    assert!(verdict["strategies"]["power"].is_u64(), "{verdict}");
+}
+
+#[test]
+#[cfg(target_os = "linux")]
+#[ignore = "slow: two hunts on the system-call layer"]
+fn a_power_loss_keeps_only_the_later_of_two_unsynced_writes() {
+    let hunt = format!("{SET_HUNT} --seed 1 --nemesis power --rate 10 --time-limit 3 --json");
+    let shell = install_python(&CACHED_SET.replace("SYNC", "pass"));
+    finding(&run(&shell, &format!("{hunt} --runs 80")));
+    run(&shell, "replay latest").assert_code(1).assert_stdout_contains("✓ identical run");
+
+    let shell = install_python(&CACHED_SET.replace("SYNC", "os.fsync(cache)"));
+    run(&shell, &format!("{hunt} --runs 15")).assert_code(0);
 }
 
 #[test]

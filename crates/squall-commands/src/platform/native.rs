@@ -182,8 +182,14 @@ pub fn spawn_cleanup_guard() -> io::Result<Guard> {
 
 /// Creates the disk of a program that can lose power; see [`squall_workbench::set_disk_factory`].
 pub fn create_program_disk(dir: &Path) -> io::Result<squall_workbench::ProgramDisk> {
+    use squall_workbench::DataLoss;
+
     let mut disk = squall_servers::NodeDisk::create(dir)?;
-    Ok(Box::new(move |loses_power| if loses_power { disk.cut_power() } else { disk.catch_up() }))
+    Ok(Box::new(move |loss| match loss {
+        None => disk.catch_up(),
+        Some(DataLoss::Total) => disk.cut_power(None),
+        Some(DataLoss::Partial { key }) => disk.cut_power(Some(key)),
+    }))
 }
 
 /// Returns the peak memory use of the whole process, including all files checked in parallel.

@@ -16,8 +16,20 @@ use super::shim::{LaunchMode, course_hooks};
 use super::sync_log::{self, PowerLoss};
 use crate::plan::RunError;
 
-/// Follows the changes to a data directory, and discards the unsynced ones if it is passed `true`.
-pub type ProgramDisk = Box<dyn FnMut(bool) -> io::Result<()>>;
+/// Follows the changes to a data directory, and then applies a power loss if it is passed one.
+pub type ProgramDisk = Box<dyn FnMut(Option<DataLoss>) -> io::Result<()>>;
+
+/// The unsynced changes that a power loss discards.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DataLoss {
+    /// All of them.
+    Total,
+    /// Some of them.
+    Partial {
+        /// The key for the random draws that select them.
+        key: u64,
+    },
+}
 
 static DISK_FACTORY: OnceLock<fn(&Path) -> io::Result<ProgramDisk>> = OnceLock::new();
 
@@ -32,28 +44,26 @@ enum Disk {
     /// The disk of a program that logs its syncs.
     Logged {
         data: PathBuf,
-        /// The knob `partial_loss`.
-        is_loss_partial: bool,
     },
 }
 
 impl Disk {
     fn follow_changes(&mut self) -> io::Result<()> {
         match self {
-            Self::Layer(disk) => disk(false),
+            Self::Layer(disk) => disk(None),
             Self::Logged { .. } => Ok(()),
         }
     }
 
-    /// `power` has the key for the random draws, if the crash is a power loss.
-    fn crash(&mut self, power: Option<u64>) -> io::Result<()> {
+    /// `loss` is `None` unless the crash is a power loss.
+    fn crash(&mut self, loss: Option<DataLoss>) -> io::Result<()> {
         match self {
-            Self::Layer(disk) => disk(power.is_some()),
-            Self::Logged { data, is_loss_partial } => {
-                if let Some(key) = power {
-                    match *is_loss_partial {
-                        true => PowerLoss::apply_partly(data, key)?,
-                        false => PowerLoss::apply(data)?,
+            Self::Layer(disk) => disk(loss),
+            Self::Logged { data } => {
+                if let Some(loss) = loss {
+                    match loss {
+                        DataLoss::Partial { key } => PowerLoss::apply_partly(data, key)?,
+                        DataLoss::Total => PowerLoss::apply(data)?,
                     };
                 }
                 // The surviving data counts as durable from now on.
@@ -68,6 +78,8 @@ struct HostWithDisk {
     disk: Disk,
     actor: ActorId,
     name: String,
+    /// The knob `partial_loss`.
+    is_loss_partial: bool,
     /// Whether the log of syncs describes files that have since been replaced.
     is_log_stale: bool,
 }
@@ -108,11 +120,12 @@ pub(super) fn add_disk(
 
     let missing = || RunError::Environment("power loss needs the squall binary".to_owned());
     let disk = match knobs.nodes.sync_log {
-        true => Disk::Logged { data: data.to_owned(), is_loss_partial: knobs.nodes.partial_loss },
+        true => Disk::Logged { data: data.to_owned() },
         false => Disk::Layer(DISK_FACTORY.get().ok_or_else(missing)?(data).map_err(environment)?),
     };
     let name = plan.nodes[actor.index()].clone();
-    Ok(Box::new(HostWithDisk { inner, disk, actor, name, is_log_stale: false }))
+    let is_loss_partial = knobs.nodes.partial_loss;
+    Ok(Box::new(HostWithDisk { inner, disk, actor, name, is_loss_partial, is_log_stale: false }))
 }
 
 impl HostWithDisk {
@@ -155,7 +168,11 @@ impl Host for HostWithDisk {
         let progress = self.inner.life(at, actor, change, out);
         if let LifecycleChange::Kill { power } = change {
             let power = if mem::take(&mut self.is_log_stale) { None } else { power };
-            if let Err(error) = self.disk.crash(power) {
+            let loss = power.map(|key| match self.is_loss_partial {
+                true => DataLoss::Partial { key },
+                false => DataLoss::Total,
+            });
+            if let Err(error) = self.disk.crash(loss) {
                 self.end_run(&error, out);
             }
         }
@@ -192,7 +209,7 @@ impl Host for HostWithDisk {
         outputs: &mut Vec<Output>,
     ) -> Option<Interruption> {
         let interruption = self.revertible()?.interrupt_step(faults, outputs)?;
-        if let Disk::Logged { data, .. } = &self.disk
+        if let Disk::Logged { data } = &self.disk
             && interruption.replaced_files()
         {
             // With a log of other inodes, the power loss might discard synced data.

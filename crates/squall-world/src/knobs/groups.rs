@@ -39,7 +39,7 @@ pub struct NodeKnobs {
     pub power: bool,
     /// Whether hooks in the programs log their syncs.
     pub sync_log: bool,
-    /// With `sync_log`, whether a power loss keeps a random part of each file's unsynced bytes.
+    /// With `power`, whether a power loss keeps a random part of the unsynced changes.
     pub partial_loss: bool,
     /// Whether Go source runs with the race detector, in real time.
     pub race_detector: bool,

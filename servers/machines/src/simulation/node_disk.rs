@@ -50,12 +50,16 @@ impl NodeDisk {
         self.mirror.end_turn().ok_or_else(|| io::Error::other("the changes do not match the files"))
     }
 
-    /// Discards all unsynced changes of a node that has been killed.
+    /// Discards the unsynced changes of a node that has been killed. A `writeback_seed` selects
+    /// some that survive, in a combination that ext4 allows with its default options.
     ///
     /// # Errors
     /// Fails if its files cannot be replaced.
-    pub fn cut_power(&mut self) -> io::Result<()> {
+    pub fn cut_power(&mut self, writeback_seed: Option<u64>) -> io::Result<()> {
         self.catch_up()?;
-        self.mirror.cut_power(PowerLoss { tear: None, writeback: Writeback::Nothing }).map(drop)
+
+        // A tear can leave zeros at the end of a file, which those options rule out.
+        let writeback = writeback_seed.map_or(Writeback::Nothing, Writeback::Ordered);
+        self.mirror.cut_power(PowerLoss { tear: None, writeback }).map(drop)
     }
 }

@@ -53,7 +53,7 @@ const TINY_TIMEOUT_MS: u64 = REACTIVE_MAIN_MS;
 const DRAINING_TIMEOUT_MS: u64 = 3_000;
 /// If programs can lose power, they keep their unsynced writes in one of this many runs.
 const PLAIN_KILL_INTERVAL: u64 = 4;
-/// In one of this many other runs, a power loss keeps a part of the unsynced writes.
+/// In one of this many runs that cut the power, a power loss keeps a part of the unsynced writes.
 const PARTIAL_LOSS_INTERVAL: u64 = 3;
 /// The length and the highest rate of a run that loses power on the system-call layer, where each
 /// restart is slow.
@@ -209,7 +209,15 @@ pub(super) fn generate_plan(
     if hunt.files.sync_usage == SyncUsage::Synced {
         add_power_loss(&mut plan);
     }
+    vary_data_loss(hunt, &mut plan);
     plan
+}
+
+/// Lets the power losses of some plans keep a part of the unsynced writes.
+fn vary_data_loss(hunt: &Hunt, plan: &mut Plan) {
+    if plan.knobs.nodes.power && hunt.depth == Depth::Full {
+        plan.knobs.nodes.partial_loss = plan.seed.is_multiple_of(PARTIAL_LOSS_INTERVAL);
+    }
 }
 
 /// Turns the kills of most plans into power losses. All get the hooks, so they can share launchers.
@@ -220,7 +228,6 @@ fn add_power_loss(plan: &mut Plan) {
     }
 
     plan.knobs.nodes.power = true;
-    plan.knobs.nodes.partial_loss = plan.seed.is_multiple_of(PARTIAL_LOSS_INTERVAL);
     let is_kill = |kind| matches!(kind, FaultKind::Kill | FaultKind::KillBetweenWrites);
     for kill in plan.events.iter_mut().filter(|event| is_kill(event.kind)) {
         kill.parameters.insert(POWER.to_owned(), true.into());
@@ -343,6 +350,7 @@ pub(super) fn power_plan(hunt: &Hunt, seed: u64) -> Plan {
     settings.faults.extend(hunt.faults.iter().filter(|fault| fault.kind == FaultKind::Kill));
     let mut plan = plan_with(&settings, seed, hunt.clock, &hunt.traffic);
     plan.knobs.hunt = true;
+    vary_data_loss(hunt, &mut plan);
     plan
 }
 
