@@ -72,6 +72,9 @@ pub struct MessageDelay {
     pub k: u64,
     /// The extra delay in µs.
     pub by_us: u64,
+    /// Whether the sender's later messages to nodes and services wait for this one.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub blocks: bool,
 }
 
 /// A message as it leaves its sender.
@@ -109,7 +112,7 @@ impl Edit {
 
     fn target_message(&self) -> OutgoingMessage<'_> {
         let (Self::Drop(MessageSelector { from, to, name, k })
-        | Self::Delay(MessageDelay { from, to, name, k, by_us: _ })
+        | Self::Delay(MessageDelay { from, to, name, k, .. })
         | Self::Hold(TimedMessageRef { from, to, name, k, at_us: _ })
         | Self::Deliver(TimedMessageRef { from, to, name, k, at_us: _ })
         | Self::Repeat(TimedMessageRef { from, to, name, k, at_us: _ })

@@ -26,6 +26,42 @@ def serve(msg):
             node.rpc('lin-kv', {'type': 'cas', 'key': 0, **swap}, swapped, timeout=0.1)
     node.rpc('lin-kv', {'type': 'read', 'key': 0}, loaded, timeout=0.1)";
 
+/// A counter in `lin-kv`. The nodes take turns to hold a lease, under which they save their
+/// additions with a request of the type `SAVE`.
+const LEASED_COUNTER: &str = "
+unsaved, is_saving = 0, False
+def lease():
+    term, elapsed = divmod(node.now(), 0.5)
+    return elapsed < 0.3 and node.ids[int(term) % len(node.ids)] == node.id and term + 1
+def call(body, then):
+    node.rpc('lin-kv', {'key': 0, **body}, then, timeout=60)
+def save():
+    global is_saving
+    term, delta = lease(), unsaved
+    def finish(is_saved):
+        global unsaved, is_saving
+        unsaved, is_saving = unsaved - delta * is_saved, False
+    def loaded(it):
+        if lease() != term:
+            return finish(False)
+        old = it.body.get('value', 0)
+        bodies = {'write': {'value': old + delta},
+                  'cas': {'from': old, 'to': old + delta, 'create_if_not_exists': True}}
+        call({'type': 'SAVE', **bodies['SAVE']}, lambda it: finish(not it.error))
+    if term and delta and not is_saving:
+        is_saving = True
+        call({'type': 'read'}, loaded)
+node.every(0.1, save)
+@node.on('add')
+def add(msg):
+    global unsaved
+    unsaved += msg['delta']
+    node.reply(msg, {'type': 'add_ok'})
+@node.on('read')
+def read(msg):
+    answer = lambda it: node.reply(msg, {'type': 'read_ok', 'value': it.body.get('value', 0)})
+    call({'type': 'read'}, answer)";
+
 /// A set in a journal. It runs `SYNC` after each append, and recovers the `KEPT` lines.
 const JOURNALED_SET: &str = "
 import json, os
@@ -131,6 +167,22 @@ fn a_late_response_of_a_service_counts_an_addition_twice() {
     let shell = install_python(&SERVICE_COUNTER.replace("RETRIED", "(22,)"));
     let verdict = run(&shell, hunt).assert_code(0).verdict();
     assert!(verdict["untried"].as_array().unwrap().contains(&json!("service-drop")), "{verdict}");
+}
+
+#[test]
+#[ignore = "slow: three hunts"]
+fn a_late_request_to_a_service_writes_after_the_lease_has_ended() {
+    let hunt = "hunt g-counter --bin ./node.py --seed 1 --rate 10 --time-limit 5 --json";
+    let shell = install_python(&LEASED_COUNTER.replace("SAVE", "write"));
+    let found = finding(&run(&shell, &format!("{hunt} --runs 100")));
+    assert!(found["faults"]["service-delay"].is_u64(), "{found}");
+    assert!(found.to_string().contains("Maelstrom has no service-delay fault."), "{found}");
+    run(&shell, "replay latest").assert_code(1).assert_stdout_contains("✓ identical run");
+    run(&shell, &format!("{hunt} --runs 10 --nemesis pause")).assert_code(0);
+
+    let shell = install_python(&LEASED_COUNTER.replace("SAVE", "cas"));
+    let verdict = run(&shell, &format!("{hunt} --runs 40")).assert_code(0).verdict();
+    assert!(verdict["strategies"]["late-requests"].is_u64(), "{verdict}");
 }
 
 #[test]

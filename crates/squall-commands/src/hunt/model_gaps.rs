@@ -19,10 +19,5 @@ pub(super) fn list(scope: &HuntScope, tally: &HuntTally) -> Vec<String> {
     if has(POWER) && !scope.keeps_file_names {
         gaps.push("a power loss never keeps a part of the unsynced data".to_owned());
     }
-
-    // Between nodes, a late message has the effect of a pause just before it was sent.
-    if has("pause") && scope.uses_services {
-        gaps.push("a pause never comes between a clock reading and a call of a service".to_owned());
-    }
     gaps
 }

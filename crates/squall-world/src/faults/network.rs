@@ -93,6 +93,7 @@ pub(super) const SERVICE_DELAY: Fault = Fault {
     on_servers: OnServers::Unsupported,
     properties: &[Property::AffectsServices],
     ops: ("start-service-delay", "stop-service-delay"),
+    keys: &["kind", "nodes", "ppm", "by_us", "requests"],
     draw: |random, nodes| {
         // Programs usually wait for a service between 100 ms and 5 s.
         let longest = random.pick(&[300, 1_500, 3_000, 6_000]).copied().unwrap_or(300) * MS;

@@ -238,9 +238,12 @@ impl World {
             FaultAction::Skew { nodes, skew } => self.skew_clocks(&nodes, skew),
             FaultAction::Disturb(disturbance) => {
                 let event = &self.plan.events[fault];
-                let affects_services = event.fault().affects_services();
-                let active = MessageFault { event: event.id, disturbance, affects_services };
-                self.network.message_faults.push(active);
+                self.network.message_faults.push(MessageFault {
+                    event: event.id,
+                    disturbance,
+                    affects_services: event.fault().affects_services(),
+                    delays_requests: event.parameters.get("requests") == Some(&true.into()),
+                });
             }
             FaultAction::External(_) => {}
         }

@@ -6,7 +6,7 @@ use squall_history::trace::{Kind, Line, Role};
 use squall_node::{ActorId, Form, Lineage, Outgoing};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::message_faults::MessageFault;
+use super::message_faults::{BlockedSender, MessageFault};
 use super::write_faults::WriteWatch;
 use super::{Actor, End, Event, HistoryRecord, Observation, RecordKind, State, World};
 use crate::Envelope;
@@ -67,6 +67,8 @@ pub(super) struct Network {
     pub(super) counts: Net,
     /// The active per-message faults.
     pub(super) message_faults: Vec<MessageFault>,
+    /// The nodes with a late request in flight. It may outlast its fault.
+    pub(super) blocked_senders: Vec<BlockedSender>,
     /// The delays of the duplicates to be made of the message that is being posted.
     pub(super) duplicate_delays: Vec<u64>,
     /// The id of the latest message that was delayed or edited, and the `why` of its trace line.
@@ -149,6 +151,7 @@ impl Network {
             body_bytes: 0,
             counts: Net::default(),
             message_faults: Vec::new(),
+            blocked_senders: Vec::new(),
             duplicate_delays: Vec::new(),
             last_disturbed: None,
             dropped_ids: Vec::new(),
@@ -409,6 +412,7 @@ impl World {
     fn has_send_hook(&self) -> bool {
         !self.plan.edits.is_empty()
             || !self.network.message_faults.is_empty()
+            || !self.network.blocked_senders.is_empty()
             || !self.late_deliveries.planned.is_empty()
             || self.observations.is_some()
     }
@@ -480,13 +484,14 @@ impl World {
     ) -> (u64, bool) {
         let (faulty_delay, is_lost) = self.apply_message_faults(departure, message, delay);
         let (edited_delay, is_dropped) = self.apply_edits(departure, message.to, faulty_delay);
+        let ordered_delay = self.keep_order(departure.src, message.to, edited_delay);
 
         if is_dropped || edited_delay > faulty_delay {
             self.network.last_disturbed = Some((departure.id, "edit"));
-        } else if faulty_delay > delay && !is_lost {
+        } else if ordered_delay > delay && !is_lost {
             self.network.last_disturbed = Some((departure.id, "fault"));
         }
-        (edited_delay, is_lost || is_dropped)
+        (ordered_delay, is_lost || is_dropped)
     }
 
     /// Applies the plan's `drop` and `delay` edits to a message.
@@ -496,6 +501,7 @@ impl World {
         let (from, to) = (self.actor_name(departure.src), self.actor_name(to));
         let leaving = OutgoingMessage { from, to, name, link_sequence: departure.k };
         let mut is_dropped = false;
+        let mut blocks = false;
         let (now, mut met) = (self.now, Vec::new());
         for (at, edit) in self.plan.edits.iter().enumerate() {
             if !edit.applies_to(leaving) {
@@ -506,12 +512,19 @@ impl World {
                     is_dropped = true;
                     0
                 }
-                Edit::Delay(longer) => longer.by_us.saturating_mul(1_000),
+                Edit::Delay(longer) => {
+                    blocks |= longer.blocks;
+                    longer.by_us.saturating_mul(1_000)
+                }
                 // These edits apply later, at their own time.
                 Edit::Hold(_) | Edit::Deliver(_) | Edit::Repeat(_) | Edit::Lose(_) => continue,
             };
             delay = delay.saturating_add(longer);
             met.push((at, now.saturating_add(longer)));
+        }
+        if blocks {
+            let until_ns = now.saturating_add(delay);
+            self.network.blocked_senders.push(BlockedSender { node: departure.src, until_ns });
         }
         if !met.is_empty() {
             self.hash.update_three_words([delay, u64::from(is_dropped), departure.id]);

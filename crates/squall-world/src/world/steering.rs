@@ -28,6 +28,8 @@ pub enum Observation {
     Timer { actor: ActorId },
     /// A fault affects the message that is about to be sent: it is lost, or takes this much longer.
     Disturbed { id: u64, delay_ns: Option<u64> },
+    /// A fault delays the request that is about to be sent, and blocks its sender's later messages.
+    Blocked { id: u64, delay_ns: u64 },
     /// A fault duplicates the message that is about to be sent. The copy arrives at `due_ns`.
     Duplicated { id: u64, due_ns: u64 },
     /// A `sometimes` assertion holds for the first time.

@@ -28,6 +28,16 @@ fn one_message_is_lost() {
 }
 
 #[test]
+fn later_messages_wait_for_one_whose_delay_blocks() {
+    let which = json!({ "from": "n0", "to": "n1", "name": "ping", "k": 1,
+                        "by_us": 200_000, "blocks": true });
+    let ran = forwarding_scenario(vec![json!({ "delay": which })]).run();
+    let arrivals = ran.message_outcomes("ping", "n1");
+    assert_eq!(arrivals.iter().map(|(n, ..)| *n).collect::<Vec<_>>(), [0, 1, 2, 3, 4]);
+    assert!(arrivals[1].1 >= 210_000 && arrivals[4].1 == arrivals[1].1, "{arrivals:?}");
+}
+
+#[test]
 fn one_message_is_delayed() {
     let which = json!({ "from": "n0", "to": "n1", "name": "ping", "k": 1, "by_us": 200_000 });
     let (before, after) = (

@@ -91,6 +91,29 @@ fn clients_services_and_other_nodes_are_unaffected() {
 }
 
 #[test]
+fn later_messages_do_not_overtake_a_late_request_to_a_service() {
+    // The fault ends before the second request.
+    let mut event = message_fault("service-delay", 1_000_000, Some([50_000, 50_000]));
+    event["requests"] = json!(true);
+    event["for_us"] = json!(15_000);
+    let requests = vec![
+        scripted_request(10, 0, "serve", 1),
+        scripted_request(20, 0, "serve", 2),
+        scripted_request(30, 0, "pass", 3),
+        scripted_request(40, 1, "serve", 4),
+        scripted_request(70, 0, "serve", 5),
+    ];
+    let ran = Scenario { requests, events: vec![event], ..Scenario::default() }.run();
+
+    let arrivals = |actor: &str| {
+        let outcomes = ran.message_outcomes("ping", actor).into_iter();
+        outcomes.map(|(n, at_us, _)| (n, at_us)).collect::<Vec<_>>()
+    };
+    assert_eq!(arrivals("store"), [(4, 40_000), (1, 60_000), (2, 60_000), (5, 70_000)]);
+    assert_eq!(arrivals("n1"), [(3, 60_000)]);
+}
+
+#[test]
 fn two_faults_draw_independently() {
     let events = vec![message_fault("drop", 500_000, None), message_fault("drop", 500_000, None)];
     let stage = Scenario {

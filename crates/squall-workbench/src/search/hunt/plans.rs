@@ -59,6 +59,9 @@ const PARTIAL_LOSS_INTERVAL: u64 = 3;
 /// restart is slow.
 const POWER_RUN_MS: u64 = 3_000;
 const POWER_RUN_RATE: u64 = 15;
+/// The shares of the requests to services that are late. Each blocks its sender, so the low ones
+/// leave busy nodes the time to take over from each other.
+const LATE_REQUESTS_PPM: &[u64] = &[10_000, 30_000, 100_000, 300_000];
 /// The length and the rate of the first run in real time.
 const PARTITION_RUN_MS: u64 = 5_000;
 const PARTITION_RUN_RATE: u64 = 20;
@@ -115,7 +118,9 @@ pub(super) fn message_fault_kinds(plan: &Plan) -> Vec<&'static str> {
         Edit::Drop(it) if services::is_remote(&it.from) || services::is_remote(&it.to) => {
             "service-drop"
         }
-        Edit::Delay(it) if services::is_remote(&it.from) => "service-delay",
+        Edit::Delay(it) if services::is_remote(&it.from) || services::is_remote(&it.to) => {
+            "service-delay"
+        }
         Edit::Drop(_) | Edit::Lose(_) => "drop",
         Edit::Repeat(_) => "dup",
         Edit::Delay(_) | Edit::Hold(_) | Edit::Deliver(_) => "delay",
@@ -461,6 +466,19 @@ pub(super) fn services_plan(scope: &RunScope<'_>, seed: u64, random: &mut Random
         let parameters = (fault.draw)(random, &plan.nodes);
         let event = EventPlan::at(fault.kind, 0, plan.phases.main_ms * 1_000);
         plan.events.push(fault_event(id, event, parameters));
+    }
+    plan
+}
+
+/// Returns an ordinary plan in which some requests to services arrive late. To the other nodes,
+/// that looks like a pause between the sender's last clock reading and its request.
+pub(super) fn late_requests_plan(scope: &RunScope<'_>, seed: u64, random: &mut Random) -> Plan {
+    let mut faults = scope.faults.clone();
+    faults.retain(|fault| fault.kind == FaultKind::ServiceDelay);
+    let mut plan = services_plan(&RunScope { faults, ..*scope }, seed, random);
+    for event in &mut plan.events {
+        event.parameters.insert("requests".to_owned(), true.into());
+        event.parameters.insert("ppm".to_owned(), pick(random, LATE_REQUESTS_PPM).into());
     }
     plan
 }

@@ -147,6 +147,9 @@ impl Hunt {
             (Some(strategy @ Strategy::Services), _) => {
                 return scheduled(strategy, plans::services_plan(&scope, seed, &mut random));
             }
+            (Some(strategy @ Strategy::LateRequests), _) => {
+                return scheduled(strategy, plans::late_requests_plan(&scope, seed, &mut random));
+            }
             (Some(strategy @ Strategy::Power), _) => {
                 return scheduled(strategy, plans::power_plan(self, seed));
             }

@@ -7,7 +7,7 @@
 use std::sync::LazyLock;
 
 use self::Strategy::{
-    Branch, Handover, LongHistory, NativeWrites, Power, Reactive, Recovery, Restart, Scheduled,
+    Branch, Handover, LateRequests, LongHistory, NativeWrites, Power, Reactive, Recovery, Restart, Scheduled,
     Services, Tiny,
 };
 use super::guide::SEED_RUNS;
@@ -39,6 +39,9 @@ const FIRST_RESTART_RUN: u64 = 3;
 const RESTART_INTERVAL: u64 = 16;
 /// The first run with kills between writes on the system-call layer.
 const FIRST_NATIVE_WRITES_RUN: u64 = 7;
+/// The first run after a challenge's in which requests to services are late. Such runs recur at the
+/// same distance, and rarely meet the [`RESERVED`] positions of nodes that exchange messages.
+const LATE_REQUESTS_RUN: u64 = 20;
 /// The number of tiny runs before each of the first runs that may have any. Each further run below
 /// [`EARLY_RUNS`] has [`EARLY_TINY_RUNS`], which cost about as much as it does, and a later one
 /// has one.
@@ -51,7 +54,7 @@ const FEWER_TINY_RUNS_ONE_IN: u64 = 4;
 /// The strategies that `SQUALL_STRATEGIES` reserves all runs for, in order to measure them.
 static FORCED: LazyLock<Vec<Strategy>> = LazyLock::new(|| {
     let names = std::env::var("SQUALL_STRATEGIES").unwrap_or_default();
-    let known = [Handover, LongHistory, Recovery, Services, Tiny];
+    let known = [Handover, LateRequests, LongHistory, Recovery, Services, Tiny];
     names.split(',').filter_map(|name| known.into_iter().find(|it| it.name() == name)).collect()
 });
 
@@ -65,6 +68,7 @@ pub(super) enum Strategy {
     Recovery,
     LongHistory,
     Services,
+    LateRequests,
     Power,
     Restart,
     NativeWrites,
@@ -82,6 +86,7 @@ impl Strategy {
             Recovery => "recovery",
             LongHistory => "long-history",
             Services => "services",
+            LateRequests => "late-requests",
             Power => "power",
             Restart => "restart",
             NativeWrites => "native-writes",
@@ -108,6 +113,9 @@ impl Strategy {
         let interval = if has_peers { SERVICES_INTERVAL } else { SERVICES_ONLY_INTERVAL };
         if number % interval == interval - 1 && Services.applies(scope) {
             return Some(Services);
+        }
+        if number % interval == LATE_REQUESTS_RUN % interval && LateRequests.applies(scope) {
+            return Some(LateRequests);
         }
 
         // A run on the layer is slow, and a missing sync rarely needs luck, so the gaps double.
@@ -143,6 +151,7 @@ impl Strategy {
             Recovery => may_direct && scope.allows(FaultKind::Kill),
             LongHistory => may_direct,
             Services => scope.faults.iter().any(|fault| fault.affects_services()),
+            LateRequests => scope.allows(FaultKind::ServiceDelay),
             Power => scope.allows(FaultKind::Kill) && scope.hunt.loses_power_on_layer(),
             Restart => scope.allows(FaultKind::KillBetweenWrites) && scope.hunt.writes_at_restart(),
             NativeWrites => {

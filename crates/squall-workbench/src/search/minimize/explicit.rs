@@ -47,6 +47,12 @@ impl ExplicitParts {
                 Observation::Disturbed { id, delay_ns } => {
                     parts.edits.extend(selectors.get(&id).map(|it| to_edit(it.clone(), delay_ns)));
                 }
+                Observation::Blocked { id, delay_ns } => {
+                    if let Some(request) = selectors.get(&id) {
+                        let delay = to_delay(request.clone(), delay_ns);
+                        parts.edits.push(Edit::Delay(MessageDelay { blocks: true, ..delay }));
+                    }
+                }
                 Observation::Duplicated { id, due_ns } => {
                     let copy =
                         |it: &MessageSelector| LateDelivery::new(it.clone(), at_us(due_ns), true);
@@ -104,6 +110,10 @@ fn message_selectors(world: &World, all: &[Observation]) -> SortedMap<u64, Messa
 
 fn to_edit(message: MessageSelector, delay_ns: Option<u64>) -> Edit {
     let Some(delay_ns) = delay_ns else { return Edit::Drop(message) };
+    Edit::Delay(to_delay(message, delay_ns))
+}
+
+fn to_delay(message: MessageSelector, delay_ns: u64) -> MessageDelay {
     let MessageSelector { from, to, name, k } = message;
-    Edit::Delay(MessageDelay { from, to, name, k, by_us: delay_ns.div_ceil(1_000) })
+    MessageDelay { from, to, name, k, by_us: delay_ns.div_ceil(1_000), blocks: false }
 }
