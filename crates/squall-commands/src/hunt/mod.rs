@@ -4,7 +4,6 @@ pub(crate) mod distinct;
 pub(crate) mod evidence;
 pub(crate) mod finding;
 mod grading;
-mod model_gaps;
 pub(crate) mod not_varied;
 mod observations;
 mod real_time;

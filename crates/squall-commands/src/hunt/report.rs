@@ -287,7 +287,6 @@ impl HuntOutcome {
             "observations": Vec::from_iter(self.observations().iter().map(Observed::to_json)),
             "responses": responses::to_json(&tally.functions), "accepted": accepted,
             "unsynced_file": scope.unsynced_file,
-            "gaps": super::model_gaps::list(scope, &self.tally),
             "peer_messages": tally.has_peer_messages,
             "unserved": BTreeMap::from_iter(tally.always_failing_functions()),
             "runs": Vec::from_iter(self.findings().iter().map(|finding| &finding.dir)),
@@ -494,10 +493,6 @@ impl HuntOutcome {
             let text = untried::describe(&self.scope, &self.tally);
             if !text.is_empty() {
                 write_row("not tried", &escape_for_display(&text), out);
-            }
-            let gaps = super::model_gaps::list(&self.scope, &self.tally);
-            if !gaps.is_empty() {
-                write_row("gaps", &escape_for_display(&gaps.join("; ")), out);
             }
             return;
         }

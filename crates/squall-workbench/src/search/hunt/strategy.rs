@@ -7,8 +7,8 @@
 use std::sync::LazyLock;
 
 use self::Strategy::{
-    Branch, Handover, LateRequests, LongHistory, NativeWrites, Power, Reactive, Recovery, Restart, Scheduled,
-    Services, Tiny,
+    Branch, Handover, LateRequests, LongHistory, NativeWrites, Power, Reactive, Recovery, Restart,
+    Scheduled, Services, Tiny,
 };
 use super::guide::SEED_RUNS;
 use super::scope::{CHALLENGE_RUNS, RunScope};
