@@ -14,12 +14,15 @@ pub(crate) fn observes(shell: &Shell, command: &str, kind: &str) -> bool {
     verdict["observations"].as_array().unwrap().iter().any(|it| it["kind"] == kind)
 }
 
-fn echo_node(text: &str) -> Shell {
+/// Returns an echo node that also sends itself the value of a Python expression.
+fn echo_node(expression: &str) -> Shell {
     install_python(&format!(
         "import os
+node.on('note')(lambda msg: None)
 @node.on('echo')
 def echo(msg):
-    node.reply(msg, {{'type': 'echo_ok', 'echo': msg['echo'], 'extra': {text}}})"
+    node.send(node.id, {{'type': 'note', 'value': {expression}}})
+    node.reply(msg, {{'type': 'echo_ok', 'echo': msg['echo']}})"
     ))
 }
 
