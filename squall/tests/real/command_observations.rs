@@ -5,17 +5,14 @@ use std::fs;
 use serde_json::Value;
 
 use crate::flaky_tests::{assertion, run};
-use crate::shell::{CommandOutput, Shell};
+use crate::process::has_kind;
+use crate::shell::Shell;
 
 const HUNT: &str = "hunt --runs 2";
 const REAL_HUNT: &str = "hunt --clock wall --runs 4";
 const PASS: &str = "echo '1 passed in 0.01s'";
 const SKIP: &str = "echo '1 skipped in 0.01s'";
 const HIDDEN_FAILURE: &str = "echo '1 failed in 0.01s' | cat";
-
-fn has_kind(ended: &CommandOutput, kind: &str) -> bool {
-    ended.verdict()["observations"].as_array().unwrap().iter().any(|row| row["kind"] == kind)
-}
 
 /// Asserts that `command` has the observation and the exit code, and that `twin` passes without it.
 #[track_caller]
@@ -27,6 +24,7 @@ fn assert_observed(kind: &str, code: i32, line: &str, command: &str, twin: &str)
     assert!(!has_kind(ended.assert_code(0), kind), "{ended:#?}");
 }
 
+// Observations: hidden-failure
 #[test]
 fn a_hidden_failure_is_inconclusive() {
     assert_observed("hidden-failure", 2, HUNT, HIDDEN_FAILURE, PASS);
@@ -47,16 +45,19 @@ fn an_accepted_observation_is_listed_and_stays_accepted_in_a_replay() {
     );
 }
 
+// Observations: no-tests
 #[test]
 fn a_command_without_tests_is_inconclusive_even_if_that_is_accepted() {
     assert_observed("no-tests", 2, "test --accept no-tests", SKIP, PASS);
 }
 
+// Observations: undecided-command
 #[test]
 fn a_command_that_never_ends_is_undecided() {
     assert_observed("undecided-command", 2, HUNT, "mkfifo $TMPDIR/f; cat $TMPDIR/f", PASS);
 }
 
+// Observations: simulation-gap
 #[test]
 fn a_missing_server_matters_only_if_the_command_fails() {
     let connect =
@@ -64,34 +65,40 @@ fn a_missing_server_matters_only_if_the_command_fails() {
     assert_observed("simulation-gap", 2, HUNT, connect, &format!("{connect}; {PASS}"));
 }
 
+// Observations: missing-service
 #[test]
 fn tests_that_pass_without_a_service_get_a_warning() {
     assert_observed("missing-service", 0, HUNT, &format!("cat ./docker.sock; {PASS}"), PASS);
 }
 
+// Observations: skipped-runs
 #[test]
 fn later_runs_that_skip_all_tests_get_a_warning() {
     let command = format!("mkdir once 2> /dev/null && {PASS} || {SKIP}");
     assert_observed("skipped-runs", 0, REAL_HUNT, &command, PASS);
 }
 
+// Observations: unclear-cause
 #[test]
 fn a_failure_on_leftover_files_has_an_unclear_cause() {
     assert_observed("unclear-cause", 1, REAL_HUNT, "mkdir once", "mkdir -p once");
 }
 
+// Observations: repeated-build
 #[test]
 fn a_build_in_every_run_gets_a_warning() {
     let build = |files: u32| format!("for n in $(seq {files}); do echo > part$n; done");
     assert_observed("repeated-build", 0, HUNT, &build(60), &build(2));
 }
 
+// Observations: never-true
 #[test]
 fn a_goal_that_is_never_met_is_harmless() {
     let goal = |is_met| assertion("Sometimes", "full", true, is_met);
     assert_observed("never-true", 0, HUNT, &goal(false), &goal(true));
 }
 
+// Observations: real-time
 #[test]
 fn a_run_in_real_time_gets_a_warning() {
     for clock in ["wall", "virtual"] {
@@ -100,6 +107,7 @@ fn a_run_in_real_time_gets_a_warning() {
     }
 }
 
+// Observations: changed-replay
 #[test]
 fn a_replay_of_another_versions_plan_gets_a_warning() {
     let shell = Shell::new();
@@ -112,6 +120,7 @@ fn a_replay_of_another_versions_plan_gets_a_warning() {
     assert!(has_kind(shell.run("replay old.json --json").assert_code(0), "changed-replay"));
 }
 
+// Observations: undelivered-files
 #[test]
 fn changes_to_a_file_in_use_get_a_warning() {
     let shell = Shell::new();
@@ -123,6 +132,7 @@ fn changes_to_a_file_in_use_get_a_warning() {
     assert!(has_kind(change().assert_code(0), "undelivered-files"));
 }
 
+// Observations: fewer-switches, idle-fault
 #[test]
 fn lost_switches_are_inconclusive_only_if_they_were_requested() {
     let source = "import threading\ndef depth():\n    try: return depth() + 1\n    \

@@ -150,6 +150,7 @@ fn a_skipped_rule_shows_in_the_check_the_progress_and_the_grades() {
     assert!(shell.read("grades.csv").trim_end().ends_with(",1 rule,1,2,node.py"));
 }
 
+// Observations: skipped-lesson-test
 #[test]
 fn a_submission_with_a_skipped_test_is_undecided() {
     let shell = Shell::new();

@@ -238,13 +238,20 @@ fn a_sync_by_another_program_is_no_false_alarm() {
     assert!(verdict["untried"].as_array().unwrap().contains(&json!("power")), "{verdict}");
 }
 
+// Observations: unsynced-file
 #[test]
 fn a_node_that_never_syncs_gets_a_warning_with_the_flag() {
-    run(&install_python(&journaled_set("journal.flush()", ":")), &format!("{SET_HUNT} --runs 1"))
+    let hunt = |sync: &str| {
+        run(&install_python(&journaled_set(sync, ":")), &format!("{SET_HUNT} --runs 1"))
+    };
+    hunt("journal.flush()")
         .assert_code(0)
         .assert_stdout_contains("the node wrote journal and synced nothing")
         .assert_stdout_contains("--nemesis power")
         .assert_stdout_contains("(more --runs)");
+
+    let synced = hunt("journal.flush(); fsync(journal.fileno())");
+    assert!(!synced.assert_code(0).stdout.contains("synced nothing"), "{synced:#?}");
 }
 
 #[test]

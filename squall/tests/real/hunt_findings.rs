@@ -88,6 +88,7 @@ node.on('list_committed_offsets')(lambda msg: node.reply(msg, {
     run(&shell, &format!("{hunt} --maelstrom-checks")).assert_code(0);
 }
 
+// Observations: no-read-data
 #[test]
 fn a_passing_hunt_warns_if_no_read_saw_a_write_and_lists_the_untried_faults() {
     let program = |read: &str| {
@@ -109,7 +110,8 @@ def txn(msg):
     let forgetful = program("None");
     run(&forgetful, hunt).assert_code(2).assert_stdout_contains(warning);
     run(&forgetful, &format!("{hunt} --accept no-read-data")).assert_code(0);
-    assert!(!run(&program("values.get(step[1])"), hunt).stdout.contains(warning));
+    let correct = run(&program("values.get(step[1])"), hunt);
+    assert!(!correct.assert_code(0).stdout.contains(warning));
 }
 
 #[test]
@@ -204,18 +206,26 @@ require("node:readline").createInterface({ input: process.stdin }).on("line", (l
     assert!(shell.read("launched").len() > 20, "the runs did not use a launcher");
 }
 
+// Observations: message-storm
 #[test]
 #[ignore = "slow: several seconds"]
 fn an_endless_exchange_is_reported_as_a_message_storm() {
-    let shell = install_python(
-        "@node.on('echo')
+    let hunt = |forwarded_type: &str| {
+        let shell = install_python(&format!(
+            "@node.on('echo')
+def echo(msg):
+    node.reply(msg, {{'type': 'echo_ok', 'echo': msg['echo']}})
+    forward(msg)
 @node.on('again')
 def forward(msg):
     for peer in node.peers:
-        node.send(peer, {'type': 'again'})",
-    );
-    let ended = run(&shell, "hunt echo --bin ./node.py --node-count 2 --runs 2 --no-shrink");
-    assert_eq!(ended.assert_stdout_contains("message storm").stderr, "");
+        node.send(peer, {{'type': '{forwarded_type}'}})
+node.on('last')(lambda msg: None)"
+        ));
+        run(&shell, "hunt echo --bin ./node.py --node-count 2 --runs 2 --no-shrink")
+    };
+    assert_eq!(hunt("again").assert_code(76).assert_stdout_contains("message storm").stderr, "");
+    hunt("last").assert_code(0);
 }
 
 #[test]

@@ -78,6 +78,7 @@ mod memory;
 mod metrics;
 mod mistakes;
 mod no_library;
+mod node_observations;
 mod notes;
 mod observations;
 mod old_runtimes;

@@ -19,6 +19,7 @@ def generate(msg):
 
 const ID_TEST: &str = "test unique-ids --bin ./node.py --node-count 5 --time-limit 30 --seed 1";
 
+// Observations: hang
 #[test]
 fn a_node_that_stops_responding_fails_a_test_but_a_single_timeout_does_not() {
     let hung = id_service("node.id == 'n1' and count > 20");
@@ -60,6 +61,7 @@ def serve(msg):
     ))
 }
 
+// Observations: hang
 #[test]
 fn a_hunt_reports_a_node_that_waits_for_a_lost_message_forever() {
     let hunt = "hunt g-counter --bin ./node.py --nemesis partition --runs 8 --no-shrink --json";
@@ -72,6 +74,7 @@ fn a_hunt_reports_a_node_that_waits_for_a_lost_message_forever() {
     run(&forwarding_counter("forward()"), hunt).assert_code(0);
 }
 
+// Observations: idle-fault
 #[test]
 fn a_requested_fault_that_never_takes_effect_is_inconclusive() {
     let shell = Shell::new();

@@ -158,6 +158,12 @@ pub(crate) fn latest_results(shell: &Shell) -> Value {
     serde_json::from_str(&shell.read("store/latest/results.json")).unwrap()
 }
 
+/// Returns whether the verdict that `--json` printed lists an observation of this kind.
+#[track_caller]
+pub(crate) fn has_kind(ended: &CommandOutput, kind: &str) -> bool {
+    ended.verdict()["observations"].as_array().unwrap().iter().any(|row| row["kind"] == kind)
+}
+
 /// Returns the `--bin` flag for a Python program in this repository.
 pub(crate) fn python_bin_flag(program: &str) -> String {
     format!("--bin {}", repo_path(program).canonicalize().unwrap().display())

@@ -275,13 +275,22 @@ fn a_hunt_reports_a_node_that_answers_nothing() {
     ended.assert_code(76).assert_stdout_contains("txn got no reply");
 }
 
+// Observations: no-peer-messages
 #[test]
 fn a_hunt_warns_about_replicas_that_never_talk() {
-    let shell = install_plain_echo(
-        "for op in b.get('txn', []): op[2] = vars()[op[1]] = op[2] or vars().get(op[1])",
-    );
+    let serve = "for op in b.get('txn', []): op[2] = vars()[op[1]] = op[2] or vars().get(op[1])";
     let hunt = "hunt txn-rw-register --consistency-models read-committed --bin ./node.py --runs 1";
-    run(&shell, hunt).assert_code(0).assert_stdout_contains("never sent each other a message");
+    let warning = "never sent each other a message";
+    run(&install_plain_echo(serve), hunt).assert_code(0).assert_stdout_contains(warning);
+
+    let statements = [
+        "if b['type'] == 'hello': continue",
+        "hello = dict(src=m['dest'], body=dict(type='hello'))",
+        "for peer in b.get('node_ids', []): print(json.dumps(dict(hello, dest=peer)))",
+        serve,
+    ];
+    let ended = run(&install_plain_echo(&statements.join("\n    ")), hunt);
+    assert!(!ended.assert_code(0).stdout.contains(warning), "{ended:#?}");
 }
 
 #[test]
@@ -310,11 +319,14 @@ fn ctrl_c_ends_a_turn_that_never_does() {
     running.finish(60).output.assert_code(130);
 }
 
+// Observations: data-race
 #[test]
 #[ignore = "needs Go 1.22"]
 fn go_data_races_are_found_in_real_time() {
-    let ended = run_program_in_mode(&Shell::new(), "hunt unique-ids --budget 3", "go", "data-race");
+    let hunt = |mode| run_program_in_mode(&Shell::new(), "hunt unique-ids --budget 3", "go", mode);
+    let ended = hunt("data-race");
     ended.assert_stdout_contains("SQ20").assert_stdout_contains("at main.go:").assert_code(76);
+    hunt("correct").assert_code(0);
 }
 
 #[test]

@@ -88,6 +88,7 @@ const NOTICE_CASES: &[(&str, &str)] = &[
     ("", "virtual time"),
 ];
 
+// Observations: own-clock
 #[test]
 fn program_with_its_own_timers_falls_back_to_real_time() {
     for_each_parallel(NOTICE_CASES, |(change, says)| {

@@ -3,7 +3,7 @@
 use std::panic::catch_unwind;
 
 use serde::{Deserialize, Serialize};
-use squall_node::{Ctx, Form, Input, Never, Node, Random, Wire, WireError};
+use squall_node::{Ctx, Form, Input, Never, Node, Random, View, Wire, WireError};
 use squall_workbench::custom::{Operation, Violation, Workload};
 use squall_workbench::{RunVerdict, Trial};
 
@@ -31,6 +31,33 @@ impl Node for Dispenser {
         let ticket = ctx.disk().append("tickets", 0, 0, &[]).unwrap();
         let position = if self.waits_for_sync { ctx.position() } else { ctx.durable() };
         ctx.reply_after(position, from, &Message::TakeOk { ticket });
+    }
+}
+
+/// Numbers tickets in memory. If it `diverges`, the digest of its replica is its own ID.
+#[derive(Default)]
+struct Replica {
+    diverges: bool,
+    ticket: u64,
+    digest: u64,
+}
+
+impl Node for Replica {
+    type Message = Message;
+    type Timer = Never;
+    type Pending = Never;
+
+    fn handle(&mut self, ctx: &mut Ctx<'_, Self>, input: Input<Self>) {
+        let Input::Message { from, .. } = input else { return };
+        if self.diverges {
+            self.digest = u64::from(ctx.me().0);
+        }
+        self.ticket += 1;
+        ctx.reply(from, &Message::TakeOk { ticket: self.ticket });
+    }
+
+    fn view(&self, out: &mut View) {
+        out.set_replica_digest("state", self.digest);
     }
 }
 
@@ -84,6 +111,20 @@ fn a_hunt_finds_shrinks_and_saves_an_acknowledgment_before_the_sync() {
 
     let other = Trial::new("echo", || Dispenser { waits_for_sync: true }).replay(&dir);
     assert!(other.unwrap_err().to_string().ends_with("for the workload tickets, not echo"));
+}
+
+// Observations: diverged-replicas
+#[test]
+fn replicas_that_differ_at_the_end_are_a_violation_although_no_client_notices() {
+    for (diverges, verdict, expected_codes) in
+        [(true, RunVerdict::Broken, vec!["replicated"]), (false, RunVerdict::Held, vec![])]
+    {
+        let node = move || Replica { diverges, ..Replica::default() };
+        let checked = Trial::for_workload(Tickets::<0>, node).run(1).unwrap();
+
+        let codes = Vec::from_iter(checked.findings.iter().map(|(finding, _)| finding.code));
+        assert_eq!((checked.verdict, codes), (verdict, expected_codes));
+    }
 }
 
 #[test]

@@ -6,6 +6,7 @@ use std::os::unix::fs::PermissionsExt;
 use super::hunts::hunt;
 use super::run_cluster_test;
 use crate::flaky_tests::assertion;
+use crate::process::has_kind;
 use crate::shell::Shell;
 
 const SERVER: &str = "import socket, sys
@@ -29,6 +30,7 @@ fn add_command(shell: &Shell, name: &str, script: &str) {
     fs::set_permissions(path, fs::Permissions::from_mode(0o755)).unwrap();
 }
 
+// Observations: failed-check, unfinished-check
 #[test]
 #[ignore = "slow: several seconds"]
 fn the_exit_of_a_driver_decides_the_verdict() {
@@ -77,6 +79,28 @@ class Suite(unittest.TestCase):
             assert!(details.contains(&format!("AssertionError: no {own}")), "{case}");
             assert!(!details.contains(&format!("no {other}")), "{case}");
         }
+    }
+}
+
+// Observations: undecided-run, only-accepted-runs, only-skipped-tests
+#[test]
+#[ignore = "slow: six hunts on a simulated server"]
+fn a_hunt_without_a_passing_run_is_inconclusive() {
+    let hunt_driver = |command: &str| {
+        let settings = "driver_timeout = 5\naccept = ['status 3']";
+        let shell = shell_with(&format!("{settings}\ndrivers.api.run = \"{command}\""));
+        hunt(&shell, "--runs 1 --no-shrink --time-limit 0.5 --json")
+    };
+
+    for (kind, command, twin) in [
+        ("undecided-run", "sleep 999", "sleep 1"),
+        ("only-accepted-runs", "exit 3", "true"),
+        ("only-skipped-tests", "echo '2 skipped in 0.01s'", "echo '1 passed, 1 skipped in 0.01s'"),
+    ] {
+        let ended = hunt_driver(command);
+        assert!(has_kind(ended.assert_code(2), kind), "{ended:#?}");
+        let ended = hunt_driver(twin);
+        assert!(!has_kind(ended.assert_code(0), kind), "{ended:#?}");
     }
 }
 

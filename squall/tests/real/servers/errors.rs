@@ -83,10 +83,12 @@ fn the_requests_are_also_repeated_one_at_a_time_in_real_time() {
     assert_eq!(ended.assert_code(1).verdict()["errors"][0]["one_at_a_time"], "same-error");
 }
 
+// Observations: tolerated-error
 #[test]
 #[ignore = "slow: several seconds"]
 fn a_tolerated_error_is_a_warning_that_quotes_the_pages_title() {
-    let shell = forum("races-silently", "check = 'true'\nfail_on_errors = false", "");
+    let settings = "check = 'true'\nfail_on_errors = false";
+    let shell = forum("races-silently", settings, "");
     let ended = test(&shell, "");
     assert_says(ended.assert_code(0), "reply got HTTP 500 Server Error (500)");
     assert_says(&ended, "Apart from the error marked with ! above");
@@ -95,6 +97,10 @@ fn a_tolerated_error_is_a_warning_that_quotes_the_pages_title() {
     assert_eq!(verdict["errors"][0]["one_at_a_time"], "no-error");
     let warning = "the operation reply got HTTP 500 Server Error (500)";
     assert_eq!(verdict["warnings"][0]["exception"], warning);
+    assert_eq!(verdict["observations"][0]["kind"], "tolerated-error");
+
+    let correct = hunt(&forum("correct", settings, ""), "--runs 1 --nemesis none --json");
+    assert_eq!(correct.assert_code(0).verdict()["observations"], serde_json::json!([]));
 }
 
 #[test]
@@ -165,6 +171,7 @@ fn an_accepted_error_passes_and_is_listed() {
     test(&forum("races", "accept = ['another error']", ""), "").assert_code(1);
 }
 
+// Observations: unlisted-status
 #[test]
 fn an_unlisted_status_is_inconclusive_until_the_mapping_gives_its_meaning() {
     let shell = forum("conflicts", "", "");
@@ -180,6 +187,7 @@ fn an_unlisted_status_is_inconclusive_until_the_mapping_gives_its_meaning() {
     assert_says(declared.assert_code(1), "reply got HTTP 409");
 }
 
+// Observations: application-error
 #[test]
 fn a_request_that_never_ends_is_a_violation_but_a_slow_one_is_not() {
     let hung = hunt(&forum("hangs", "", ""), "--runs 1 --nemesis none --no-shrink");

@@ -45,13 +45,11 @@ depends_on = ['db']
     run_cluster_test(&shell, "test.toml --network proxies --time-limit 0.3 --recovery 0")
 }
 
+// Observations: bypass
 #[test]
-fn a_health_check_is_not_a_bypass() {
+fn a_health_check_is_not_a_bypass_but_a_connection_to_the_real_port_is() {
     test_behind_proxies(DATABASE, "{db.port}").assert_code(0);
-}
 
-#[test]
-fn a_bypass_to_a_node_with_a_health_check_is_noticed() {
     let ended = test_behind_proxies(DATABASE, "$(cat db.port)");
     ended.assert_code(2).assert_stdout_contains("SQ17");
 }

@@ -109,12 +109,16 @@ fn without_a_fault_a_check_may_pass_late_only_if_the_file_allows_that() {
     }
 }
 
+// Observations: slow-recovery
 #[test]
 fn after_a_fault_a_check_that_passes_minutes_later_is_a_warning() {
-    let check = "[ ! -s $SQUALL_HISTORY -o $(date -u +%M) -ge 2 ]";
-    let shell = shell_with("none", &format!("check = \"{check}\""));
-    let ended = hunt(&shell, "--seeds 1..2 --nemesis pause --rate 2");
-    ended.assert_code(0).assert_stdout_contains("recovery took more than");
+    for minutes in [2, 0] {
+        let check = format!("[ ! -s $SQUALL_HISTORY -o $(date -u +%M) -ge {minutes} ]");
+        let shell = shell_with("none", &format!("check = \"{check}\""));
+        let ended = hunt(&shell, "--seeds 1..2 --nemesis pause --rate 2");
+        let has_warning = ended.assert_code(0).stdout.contains("recovery took more than");
+        assert_eq!(has_warning, minutes > 0, "{ended:#?}");
+    }
 }
 
 #[test]
