@@ -92,6 +92,8 @@ fn nemesis_restricts_the_faults() {
         .run(&format!("{SYNOD} --runs 60 --nemesis partition,dup --json {WITHOUT_DURABLE_ACCEPT}"));
     let faults = ended.assert_code(0).verdict()["faults"].clone();
     assert_eq!(faults.as_object().unwrap().keys().collect::<Vec<_>>(), ["dup", "partition"]);
+    let calm = shell.run("hunt echo --runs 2 --nemesis none --json").assert_code(0).verdict();
+    assert!(calm["faults"].as_object().unwrap().is_empty(), "{calm}");
     let ended = shell.run("hunt membership --runs 2 --nemesis kill,delay --json");
     assert!(ended.assert_code(2).stderr.contains("left out: delay"), "{ended:?}");
 }

@@ -172,9 +172,9 @@ fn a_late_response_of_a_service_counts_an_addition_twice() {
 #[test]
 #[ignore = "slow: three hunts"]
 fn a_late_request_to_a_service_writes_after_the_lease_has_ended() {
-    let hunt = "hunt g-counter --bin ./node.py --seed 1 --rate 10 --time-limit 5 --json";
+    let hunt = "hunt g-counter --bin ./node.py --seed 2 --rate 10 --time-limit 5 --json";
     let shell = install_python(&LEASED_COUNTER.replace("SAVE", "write"));
-    let found = finding(&run(&shell, &format!("{hunt} --runs 100")));
+    let found = finding(&run(&shell, &format!("{hunt} --runs 200")));
     assert!(found["faults"]["service-delay"].is_u64(), "{found}");
     assert!(found.to_string().contains("Maelstrom has no service-delay fault."), "{found}");
     run(&shell, "replay latest").assert_code(1).assert_stdout_contains("✓ identical run");

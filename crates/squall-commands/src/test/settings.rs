@@ -647,7 +647,7 @@ fn parse_law_breaker(name: Option<&str>) -> Result<Option<String>, Failure> {
 }
 
 fn parse_faults(list: Option<&str>) -> Result<Vec<&'static Fault>, Failure> {
-    let names = list.unwrap_or("").split(',');
+    let names = list.unwrap_or("").split(',').filter(|name| name.trim() != "none");
     let names: Vec<_> = names.map(|it| if it.trim() == POWER { "kill" } else { it }).collect();
     let faults = squall_world::faults::parse_list(&names.join(",")).map_err(|name| {
         if squall_world::faults::find(name).is_some() {
