@@ -74,10 +74,13 @@ fn fault_waits_for_its_trigger_and_unmet_triggers_are_reported() {
     fs::write(shell.path("plan.json"), plan.to_string()).unwrap();
     let ended = shell.run("replay plan.json");
     ended.assert_code(0).assert_stdout_contains("kill 1");
-    ended.assert_stdout_contains(
+    let report = Vec::from_iter(ended.stdout.split_whitespace()).join(" ");
+    for note in [
         "? event 2 was never triggered by {\"sent\":\"wriet_ok\",\"nth\":3}: saw 0 of 3 matches",
-    );
-    ended.assert_stdout_contains("? edit 1 matched no message: {\"drop\":{");
+        "? edit 1 matched no message: {\"drop\":{",
+    ] {
+        assert!(report.contains(note), "{report}");
+    }
     let results: serde_json::Value =
         serde_json::from_str(&shell.read("store/latest/results.json")).expect("results are JSON");
     assert_eq!(results["unmet"].as_array().map(Vec::len), Some(2));

@@ -67,7 +67,10 @@ impl Notes {
     pub(super) fn to_json(&self, checked: &CheckedRun) -> Value {
         let findings = checked.observations.iter().cloned();
         let notes = self.0.iter().map(|note| (note.kind, note.text.clone()));
-        let to_json = |(kind, text): (Observation, String)| json!({ "kind": kind.name(), "consequence": kind.consequence().name(), "text": text });
+        let to_json = |(kind, text): (Observation, String)| {
+            let consequence = kind.consequence().name();
+            json!({ "kind": kind.name(), "consequence": consequence, "text": text })
+        };
         findings.chain(notes).map(to_json).collect()
     }
 

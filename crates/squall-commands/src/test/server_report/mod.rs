@@ -59,7 +59,6 @@ pub(crate) fn power_loss_hint(checked: &CheckedRun) -> Option<&'static str> {
         && checked.verdict == RunVerdict::Broken
         && checked.faults.contains_key(POWER)
         && !checked.findings.iter().any(|(finding, _)| is_from_check(finding));
-    applies.then_some(
-        "if the test holds with --nemesis kill, the server acknowledges writes before it syncs them",
-    )
+    applies
+        .then_some("if the test holds with --nemesis kill, the server acknowledges unsynced writes")
 }
