@@ -5,13 +5,13 @@ use std::fs;
 use serde_json::{Value, json};
 
 use crate::hunt_findings::install_python;
+use crate::process::has_kind;
 use crate::shell::Shell;
 
 /// Runs a command that must pass, and returns whether it has observed a kind of thing.
 #[track_caller]
 pub(crate) fn observes(shell: &Shell, command: &str, kind: &str) -> bool {
-    let verdict = shell.run(&format!("{command} --json")).assert_code(0).verdict();
-    verdict["observations"].as_array().unwrap().iter().any(|it| it["kind"] == kind)
+    has_kind(shell.run(&format!("{command} --json")).assert_code(0), kind)
 }
 
 /// Returns an echo node that also sends itself the value of a Python expression.
