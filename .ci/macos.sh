@@ -56,11 +56,16 @@ step_macos_sample() {
   check_as_on_macos s1 --star 2
 }
 
-# Compiles each of squall's overlays of Go's standard library for macOS.
 step_macos_overlays() {
   use_dev_build
   use_recent_go || return 0
-  local directory=$scratch/overlays
+  check_macos_overlays
+}
+
+# Compiles each of squall's overlays of the standard library for macOS, with the Go on the PATH.
+check_macos_overlays() {
+  local directory
+  directory=$(mktemp -d -p "$scratch")
   mkdir -p "$directory"/{bin,server}
 
   # This go builds for macOS whenever it gets an overlay, and then keeps squall from going on.

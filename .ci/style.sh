@@ -124,7 +124,7 @@ step_lua_style() {
 
 step_go_style() {
   use_dev_build
-  local file directory unformatted mains siblings
+  local file directory unformatted mains
   # The recorder's inputs have unusual syntax on purpose.
   unformatted=$(checked_files '*.go' ':!tests/debugger/go' | xargs gofmt -l)
   [[ -z $unformatted ]] || { echo "gofmt would change: $unformatted" && return 1; }
@@ -134,16 +134,15 @@ step_go_style() {
   "$squall" new go echo --dir "$scratch/go" >/dev/null
   while read -r file; do
     directory=${file%/*}
-    siblings=("$directory"/*.go)
-    mains=$(cat "${siblings[@]}" | grep -c '^func main()' || true)
+    mains=$(cat "$directory"/*.go | grep -c '^func main()' || true)
     # Each package lies next to the library, as `squall new go` lays it out.
-    if [[ $mains -eq ${#siblings[@]} ]]; then
+    if [[ $mains -gt 1 ]]; then
       install -D "$file" "$scratch/go/${file%.go}/main.go"
     else
       install -D "$file" "$scratch/go/$file"
     fi
   done < <(checked_files '*.go' ':!lessons/projects' ':!runtimes/go' ':!tests/debugger/go' \
-    ':!tests/shims/go')
+    ':!tests/shims/go' ':!tests/shims/hooks/root.go')
   (cd "$scratch/go" && go vet ./...)
   (cd runtimes/go/recorder && GO111MODULE=off go vet ./rewriter ./support)
   vet_go_projects
@@ -189,7 +188,7 @@ check_script_types() {
     fi
     grep -qxF "$(pwd -P)/$file" "$scratch/typed" || files+=("$file")
   done < <(typed_files "$@" ':!lessons' ':!workloads/*/starters/*')
-  "${tsc[@]}" --allowJs --checkJs --noEmit --strict --target es2024 --module preserve \
+  "${tsc[@]}" --allowJs --checkJs --noEmit --strict --target es2025 --module preserve \
     --typeRoots "$modules/@types" --types node "${files[@]}"
 }
 

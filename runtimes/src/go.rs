@@ -64,6 +64,8 @@ pub const RUNNER: File = ("run.sh", include_str!("../go/run.sh"));
 /// The recorder: the rewriter, and the code that it adds to a program.
 pub const RECORDER: &[File] = &embed!["go/recorder":
     "reflect/pointers.go",
+    "reflect/types.go",
+    "reflect/types_go126.go",
     "rewriter/calls.go",
     "rewriter/command.go",
     "rewriter/declarations.go",

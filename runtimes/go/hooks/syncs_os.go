@@ -20,12 +20,20 @@ func OpenFile(name string, flag int, perm FileMode) (*File, error) {
 	const library = "/squall.go"
 	_, caller, _, _ := runtime.Caller(1)
 	isLibrary := len(caller) >= len(library) && caller[len(caller)-len(library):] == library
-	if isLibrary || flag&(O_SYNC|syscall.O_DSYNC) != 0 {
+	squallRecordOpen(file, flag, isLibrary)
+	return file, nil
+}
+
+// squallRecordOpen ignores a file that is nil, or only open for reading.
+func squallRecordOpen(file *File, flag int, isDurable bool) {
+	if file == nil || flag&(O_WRONLY|O_RDWR) == 0 {
+		return
+	}
+	if isDurable || flag&(O_SYNC|syscall.O_DSYNC) != 0 {
 		syscall.SquallRecord("synchronous", file.pfd.Sysfd)
 	} else {
 		syscall.SquallRecord(squallOpenKind, file.pfd.Sysfd)
 	}
-	return file, nil
 }
 
 func (f *File) Sync() error {

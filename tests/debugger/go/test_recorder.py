@@ -175,7 +175,13 @@ class Shim(RecorderTest):
     def test_schedule_is_unchanged(self):
         mirror = self.record(*["shuffle"] * 300)
         self.assertGreater(len(mirror.checks), 1000)
-        self.assertEqual([it for it in mirror.find("set") if it[1] == 0], [])
+
+        # A sweep may see the write of a goroutine that is suspended in a library. The statement
+        # must still report that write when it ends.
+        changes = mirror.find("set")
+        for index, change in enumerate(changes):
+            if change[1] == 0:
+                self.assertIn(change[2:], [it[2:] for it in changes[index:] if it[1] != 0])
 
     def test_buffered_message_belongs_to_the_statement_that_encodes_it(self):
         mirror = self.record(*["shuffle"] * 20)

@@ -7,7 +7,11 @@ import (
 	"syscall"
 )
 
+// writeThroughRoot is set by root.go, for the versions of Go that have os.Root.
+var writeThroughRoot = func() {}
+
 func write() {
+	writeThroughRoot()
 	os.WriteFile("0-whole", []byte("abc"), 0o600)
 	for name, sync := range map[string]func(*os.File) error{
 		"3-method":  (*os.File).Sync,

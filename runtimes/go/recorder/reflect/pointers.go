@@ -23,9 +23,7 @@ func init() {
 	if squallListsTypes == "" {
 		return
 	}
-	sections, offsets := typelinks()
-	for _, offset := range offsets[0] {
-		typ := rtypeOff(sections[0], offset)
+	for _, typ := range squallCompiledTypes() {
 		if typ.Kind() == abi.Pointer && !typ.Elem().HasName() {
 			runtime.SquallWriteNow([]byte("pointee " + stringFor(typ.Elem()) + "\n"))
 		}

@@ -44,6 +44,32 @@ var (
 		"var SquallDecoded func([]byte, any); var SquallEncoded = func([]byte) {}",
 		"HookJSON(&_squalljson.SquallDecoded, &_squalljson.SquallEncoded)",
 	}
+
+	// Since Go 1.27, package encoding/json is built on encoding/json/v2.
+	decodingPatchV2 = patch{
+		"encoding/json/v2/arshal.go",
+		"func Unmarshal(in []byte, out any, opts ...Options) (err error) {",
+		" if SquallDecoded != nil { defer SquallDecoded(in, out) };",
+	}
+	nodeJSONHooksV2 = packageHooks{
+		[]patch{decodingPatchV2},
+		nodeJSONHooks.declarations,
+		"CaptureDecoding(&_squallv2.SquallDecoded)",
+	}
+	serverJSONHooksV2 = packageHooks{
+		[]patch{
+			decodingPatchV2,
+			{"encoding/json/v2/arshal.go",
+				"func Marshal(in any, opts ...Options) (out []byte, err error) {",
+				" defer func() { if err == nil { SquallEncoded(out) } }();"},
+			{"encoding/json/v2_encode.go", "b, err = appendIndent(nil, b, prefix, indent)",
+				"; jsonv2.SquallEncoded(b)"},
+			{"encoding/json/v2_stream.go", "b = append(b, '\\n')", "; jsonv2.SquallEncoded(b)"},
+		},
+		serverJSONHooks.declarations,
+		"HookJSON(&_squallv2.SquallDecoded, &_squallv2.SquallEncoded)",
+	}
+
 	httpHooks = packageHooks{
 		[]patch{
 			{"net/http/transport.go", "testHookEnterRoundTrip()", "; SquallRequesting(pc.conn)"},
@@ -72,10 +98,16 @@ var (
 // hookPackages finds a program's messages, whoever encodes, decodes or sends them. squall's library
 // reports its own.
 func (p *program) hookPackages(files map[string][]byte, command *goCommand) {
-	if p.usesJSON && p.isServer {
-		p.addHooks(files, command, serverJSONHooks)
-	} else if p.usesJSON && len(p.libraries) == 0 {
-		p.addHooks(files, command, nodeJSONHooks)
+	forServer, forNode := serverJSONHooks, nodeJSONHooks
+	if p.usesJSONV2 {
+		forServer, forNode = serverJSONHooksV2, nodeJSONHooksV2
+	}
+
+	usesJSON := p.usesJSON || p.usesJSONV2
+	if usesJSON && p.isServer {
+		p.addHooks(files, command, forServer)
+	} else if usesJSON && len(p.libraries) == 0 {
+		p.addHooks(files, command, forNode)
 	}
 	if p.usesHTTP && p.isServer {
 		p.addHooks(files, command, httpHooks)

@@ -35,6 +35,7 @@ type program struct {
 
 	isServer    bool
 	usesJSON    bool
+	usesJSONV2  bool
 	usesHTTP    bool
 	hasSends    bool // on channels, in recorded code
 	usesReflect bool
@@ -80,6 +81,7 @@ func load(listed []*listedPackage, root string) (*program, error) {
 		}
 		p.usesReflect = p.usesReflect || next.ImportPath == "reflect"
 		p.usesJSON = p.usesJSON || next.ImportPath == "encoding/json"
+		p.usesJSONV2 = p.usesJSONV2 || next.ImportPath == "encoding/json/v2"
 		p.usesHTTP = p.usesHTTP || next.ImportPath == "net/http"
 		if next.Standard {
 			continue

@@ -24,8 +24,18 @@ pub(super) const GO_FUNCTIONS: &[(&str, &str)] = &[
     ("os/file_posix.go", "func (f *File) Truncate("),
     ("os/file_unix.go", "func Link("),
     ("os/file_unix.go", "func Remove("),
+    ("os/file_unix.go", "func Symlink("),
     ("os/file_unix.go", "func Truncate("),
     ("os/path.go", "func RemoveAll("),
+    // `Root` is new in Go 1.24, and has had most of these since 1.25.
+    ("os/root.go", "func (r *Root) Link("),
+    ("os/root.go", "func (r *Root) Mkdir("),
+    ("os/root.go", "func (r *Root) MkdirAll("),
+    ("os/root.go", "func (r *Root) OpenFile("),
+    ("os/root.go", "func (r *Root) Remove("),
+    ("os/root.go", "func (r *Root) RemoveAll("),
+    ("os/root.go", "func (r *Root) Rename("),
+    ("os/root.go", "func (r *Root) Symlink("),
 ];
 
 /// Returns whether the programs of a plan get the hooks.

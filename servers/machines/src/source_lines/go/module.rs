@@ -64,6 +64,7 @@ impl Layout {
         match minor {
             22..=24 => Some(V22),
             25 | 26 => Some(Self { saved_frame: 96, ..V22 }),
+            27 => Some(Self { function_data: 344, saved_frame: 96, ..V22 }),
             _ => None,
         }
     }

@@ -15,6 +15,14 @@ const SYNC_EDITS: &[Edit] = &[
     ("os/file_posix.go", "\nfunc (f *File) Sync(", "\nfunc (f *File) squallSync("),
     ("os/file_posix.go", "\nfunc (f *File) Truncate(", "\nfunc (f *File) squallTruncate("),
 ];
+/// Since Go 1.24, `Root` opens files without `OpenFile`.
+const ROOT_EDIT: Edit = (
+    "os/root.go",
+    "\nfunc (r *Root) OpenFile(",
+    "\nfunc (r *Root) OpenFile(name string, flag int, perm FileMode) (*File, error) { \
+     file, err := r.squallOpenFile(name, flag, perm); squallRecordOpen(file, flag, false); \
+     return file, err }; func (r *Root) squallOpenFile(",
+);
 /// On macOS, `File.Sync` uses `F_FULLFSYNC` instead of `syscall.Fsync`.
 const FULL_SYNC_EDIT: Edit = (
     "internal/poll/fd_fsync_darwin.go",
@@ -45,6 +53,7 @@ const DEPTH_MAX: usize = 3;
 /// nothing, if this version of Go has moved a function.
 pub(crate) fn add_sync_hooks(source: &Path, module: &Path, files: &mut Files) -> Option<()> {
     apply_edits(source, SYNC_EDITS, files)?;
+    apply_edits(source, &[ROOT_EDIT], files);
 
     prepend_to_sync_calls(source, "SquallRecord(\"sync\", fd)", files);
 

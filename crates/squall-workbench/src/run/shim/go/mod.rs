@@ -169,9 +169,9 @@ fn build(source: &Path, variant: &Variant) -> Result<PathBuf, ProgramError> {
         false => vec![source.into()],
     };
     let is_server = matches!(variant.purpose, Purpose::Serve(_));
-    let patch = if is_server { server_overlay::patched_files } else { overlay::patched_files };
+    let shim = if is_server { Feature::SERVER_SHIM } else { Feature::SHIM };
     let mut command = match mode {
-        LaunchMode::Shim => go.shim_build_command(directory, patch, has_hooks)?,
+        LaunchMode::Shim => go.shim_build_command(directory, shim, has_hooks)?,
         LaunchMode::Plain if has_hooks => {
             go.overlay_build_command(directory, Files::new(), true)?
         }

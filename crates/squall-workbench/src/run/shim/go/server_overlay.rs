@@ -101,9 +101,10 @@ const REPLACEMENTS: &[(&str, &str, &str)] = &[
 ];
 
 /// The functions that the gate replaces. The originals get the prefix `squall_`.
-const ENTRIES: [&str; 7] =
-    ["RawSyscall6", "syscall", "syscallX", "syscall6", "syscall6X", "rawSyscall", "rawSyscall6"];
-/// The files that declare or define one of [`ENTRIES`] in some version.
+const LINUX_ENTRIES: &[&str] = &["RawSyscall6"];
+const MACOS_ENTRIES: &[&str] =
+    &["syscall", "syscallX", "syscall6", "syscall6X", "rawSyscall", "rawSyscall6"];
+/// The files that declare or define an entry in some version.
 const ENTRY_FILES: [&str; 6] = [
     "syscall/syscall_linux.go",
     "syscall/syscall_darwin.go",
@@ -120,6 +121,20 @@ const TRAP_FILES: [&str; 2] = ["syscall/asm_darwin_amd64.s", "syscall/asm_darwin
 const HASH_CALLS: [(&str, &str, &str, &str); 2] = [
     ("runtime", "map", "t.Hasher(", "squallHash(t.Key, t.Hasher, "),
     ("internal/runtime/maps", "", "typ.Hasher(", "squallHash(typ.Key, typ.Hasher, "),
+];
+
+/// The file with the functions that the compiler calls for keys of 64 bits, since Go 1.26.
+const FAST_MAPS: &str = "internal/runtime/maps/runtime_fast64.go";
+/// These may compute a hash inline, so a pointer takes the general function instead. Only the
+/// compiler's names for them matter, and not how they are implemented.
+const FAST_MAP_PROLOGUES: [(&str, &str); 4] = [
+    ("func runtime_mapaccess1_fast64(", "return runtime_mapaccess1(typ, m, KEY)"),
+    ("func runtime_mapaccess2_fast64(", "return runtime_mapaccess2(typ, m, KEY)"),
+    ("func runtime_mapassign_fast64ptr(", "return runtime_mapassign(typ, m, KEY)"),
+    (
+        "func runtime_mapdelete_fast64(",
+        "if m != nil && m.Used() > 0 { m.Delete(typ, KEY) }; return",
+    ),
 ];
 
 /// Returns the contents of the overlay's files, by their path in `source`, which is `GOROOT/src`.
@@ -141,7 +156,8 @@ pub(super) fn patched_files(source: &Path) -> Result<Files, &'static str> {
     }
 
     for name in ENTRY_FILES.into_iter().filter(|name| exists(name)) {
-        editor.edit(name, |text| Some(rename_entries(text)))?;
+        let entries = if name.contains("darwin") { MACOS_ENTRIES } else { LINUX_ENTRIES };
+        editor.edit(name, |text| Some(rename_entries(text, entries)))?;
     }
     for name in TRAP_FILES {
         editor.edit(name, |text| Some(refuse_traps(text)))?;
@@ -151,6 +167,11 @@ pub(super) fn patched_files(source: &Path) -> Result<Files, &'static str> {
         editor.files.insert(SERVICE_MAPS.0, SERVICE_MAPS.1.to_owned());
     }
     editor.replace_hash_calls()?;
+    for (declaration, general) in FAST_MAP_PROLOGUES.iter().filter(|_| exists(FAST_MAPS)) {
+        let general = general.replace("KEY", "abi.NoEscape(unsafe.Pointer(&key))");
+        let statement = format!("if typ.Key.Pointers() {{ {general} }}");
+        editor.edit(FAST_MAPS, |text| with_prologue(text, declaration, &statement))?;
+    }
     Ok(editor.files)
 }
 
@@ -198,8 +219,8 @@ impl Editor<'_> {
     }
 }
 
-fn rename_entries(text: &str) -> String {
-    ENTRIES.iter().fold(text.to_owned(), |text, entry| {
+fn rename_entries(text: &str, entries: &[&str]) -> String {
+    entries.iter().fold(text.to_owned(), |text, entry| {
         // Until Go 1.25, the runtime defines some of them through a linkname.
         text.replace(&format!("\nfunc {entry}(fn,"), &format!("\nfunc squall_{entry}(fn,"))
             .replace(&format!("\nfunc {entry}(trap,"), &format!("\nfunc squall_{entry}(trap,"))

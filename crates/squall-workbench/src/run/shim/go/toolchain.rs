@@ -15,8 +15,8 @@ use squall_terminal::out::StatusLine;
 use squall_terminal::stop;
 use squall_world::LockedSpawn;
 
-use super::super::{ProgramError, cache, course_hooks};
-use super::overlay;
+use super::super::{ProgramError, cache, course_hooks, self_test};
+use super::{overlay, server_overlay};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
 /// A command that takes longer than this shows a progress line.
@@ -56,7 +56,7 @@ impl Toolchain {
         &self.goversion
     }
 
-    /// Fails if this version is too old for a feature. A version without a number passes.
+    /// Fails if this version is too old for a feature, or is unlisted and fails its self-test.
     pub(super) fn require(&self, feature: Feature) -> Result<(), ProgramError> {
         let supported = Runtime::GO.versions(feature).expect("the table has that row");
         if self.minor().is_some_and(|minor| minor < supported.numbers()[0]) {
@@ -67,7 +67,33 @@ impl Toolchain {
                 self.goversion.replace("go1", "Go 1")
             )));
         }
-        Ok(())
+        if feature == Feature::THREAD_SWITCHES {
+            // A delay that is missing or misplaced cannot change a verdict.
+            return Ok(());
+        }
+        self.find_failure(feature)?.map_or(Ok(()), |why| Err(ProgramError::Outdated(why)))
+    }
+
+    /// Tests a feature if this version is not listed. Returns the reason why it cannot be used.
+    fn find_failure(&self, feature: Feature) -> Result<Option<String>, ProgramError> {
+        let supported = Runtime::GO.versions(feature).expect("the table has that row");
+        if self.minor().is_some_and(|minor| supported.numbers().contains(&minor)) {
+            return Ok(None);
+        }
+
+        let failure = match self_test::command(Runtime::GO, feature, &self.goroot.join("bin/go")) {
+            Ok(None) => return Ok(None),
+            Ok(Some(mut test)) => run(&mut test)?,
+            Err(why) => why.to_owned(),
+        };
+        Ok((!failure.is_empty()).then(|| {
+            format!(
+                "squall's {} failed its self-test on {}: {failure}; it works with Go {}",
+                feature.name,
+                self.goversion.replace("go1", "Go 1"),
+                supported.without_later()
+            )
+        }))
     }
 
     /// Returns 22 for Go 1.22.5.
@@ -107,23 +133,27 @@ impl Toolchain {
         Ok(())
     }
 
-    /// Returns `go build` with the overlay for virtual time that `patch` makes from `GOROOT/src`.
+    /// Returns `go build` with the overlay for a node's or a server's shim.
     pub(super) fn shim_build_command(
         &self,
         directory: &Path,
-        patch: fn(&Path) -> Result<overlay::Files, &'static str>,
+        feature: Feature,
         has_hooks: bool,
     ) -> Result<Command, ProgramError> {
         let version = self.goversion.replace("go1", "Go 1");
 
         // With an older version, the overlay is not deterministic.
-        let supported = Runtime::GO.versions(Feature::SHIM).expect("the table has that row");
+        let supported = Runtime::GO.versions(feature).expect("the table has that row");
         if self.minor().is_some_and(|minor| minor < supported.numbers()[0]) {
             return Err(ProgramError::NeedsRealTime(format!(
                 "virtual time needs Go {} or newer, or a compiled program, but this is {version}",
                 supported.oldest()
             )));
         }
+        let patch = match feature {
+            Feature::SERVER_SHIM => server_overlay::patched_files,
+            _ => overlay::patched_files,
+        };
         let files = patch(&self.goroot.join("src")).map_err(|file| {
             ProgramError::NeedsRealTime(format!(
                 "virtual time does not support {version}, whose {file} has changed; it works with \
@@ -131,6 +161,10 @@ impl Toolchain {
                 supported.without_later()
             ))
         })?;
+        if let Some(why) = self.find_failure(feature)? {
+            return Err(ProgramError::NeedsRealTime(why));
+        }
+
         let mut command = self.overlay_build_command(directory, files, has_hooks)?;
         let own_tags = self.goflags.split(' ').filter_map(|flag| flag.strip_prefix("-tags="));
         let tags: Vec<_> = own_tags.chain(["faketime"]).collect();
