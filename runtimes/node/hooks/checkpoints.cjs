@@ -4,15 +4,18 @@
 
 const fs = require("node:fs");
 
-const { hook } = require("./hook.cjs");
+const { binding, hook } = require("../patches.cjs");
 
 // In one step.
 const COPIES_MAX = 32;
 const OPERATIONS = [
   ...["open", "write", "writev", "writeFile", "appendFile", "truncate", "ftruncate"],
-  ...["rename", "link", "unlink", "rm", "copyFile", "mkdir", "rmdir"],
+  ...["rename", "link", "symlink", "unlink", "rm", "copyFile", "cp", "mkdir", "rmdir"],
+  ...["mkdtemp", "mkdtempDisposable", "mkstemp"],
 ];
 const HANDLE_OPERATIONS = ["write", "writev", "writeFile", "appendFile", "truncate"];
+const STDOUT = 1;
+const STDERR = 2;
 const MARK = '{"src":"","dest":"timer","body":{"type":"checkpoint"}}\n';
 
 const { copyFileSync, existsSync, mkdirSync, readdirSync, renameSync, writeFileSync } = fs;
@@ -43,67 +46,72 @@ function writePendingMark() {
   Reflect.get(process, Symbol.for("squall.flush"))?.();
   for (;;) {
     try {
-      return writeSync(1, MARK);
+      return writeSync(STDOUT, MARK);
     } catch (error) {
       if (/** @type {NodeJS.ErrnoException} */ (error).code !== "EAGAIN") return;
     }
   }
 }
 
-/** Returns whether squall wants copies in this step. @param {boolean} isAsynchronous */
+/** Returns whether squall wants copies in this step. */
+const isWanted = () => existsSync(`${process.env.SQUALL_DATA}.checkpoints`);
+
+/** @param {boolean} isAsynchronous */
 function checkpoint(isAsynchronous, copiesMax = COPIES_MAX) {
   writePendingMark();
   const data = String(process.env.SQUALL_DATA);
   const copies = `${data}.checkpoints`;
-  if (!existsSync(copies)) return false;
+  if (!isWanted()) return;
 
   const count = readdirSync(copies).length;
-  if (count >= copiesMax) return true;
+  if (count >= copiesMax) return;
   try {
     copyTree(data, `${copies}/partial`);
     renameSync(`${copies}/partial`, `${copies}/${count}`);
-    if (!hasMarks) return true;
+    if (!hasMarks) return;
     syncs?.recordCheckpoint(data);
   } catch {
     // squall ignores the incomplete copy, and the later ones.
-    return true;
+    return;
   }
 
   // A message that the caller sends without awaiting the operation can overtake it.
   unmarked = `${copies}/${count}`;
   if (isAsynchronous) Promise.resolve().then(writePendingMark);
   else writePendingMark();
-  return true;
 }
 
 /** @param {any} owner @param {string} name */
 function watch(owner, name) {
   const isAsynchronous = !name.endsWith("Sync");
   hook(owner, name, (real, ...args) => {
-    const [file, , options] = args;
-    const isWatched = file !== 1 && file !== 2 && checkpoint(isAsynchronous);
-    if (isWatched && name === "writeFileSync" && typeof file === "string" && !options?.flag) {
-      // Node.js truncates and writes in one native call.
-      writeFileSync(file, "", options);
-      checkpoint(false);
-    }
+    if (args[0] !== STDOUT && args[0] !== STDERR) checkpoint(isAsynchronous);
     return real(...args);
+  });
+}
+
+/** Node.js truncates a file and writes a string to it in one native call. */
+function splitTextWrites() {
+  hook(binding("fs"), "writeFileUtf8", (real, file, text, flag, mode) => {
+    if (typeof file === "number" || !isWanted()) return real(file, text, flag, mode);
+    return writeFileSync(file, Buffer.from(text), { flag, mode });
   });
 }
 
 /** Adds syncs and the operations of file handles. Only a power loss can interrupt a sync. */
 function watchHandlesAndSyncs() {
-  for (const name of syncs ? ["fsync", "fdatasync"] : []) {
-    watch(fs, name);
-    watch(fs, `${name}Sync`);
-  }
+  syncs?.onSync(checkpoint);
 
-  hook(fs.promises, "open", async (real, ...args) => {
-    const handle = await real(...args);
-    for (const name of [...HANDLE_OPERATIONS, ...(syncs ? ["sync", "datasync"] : [])]) {
-      watch(handle, name);
-    }
+  /** @param {unknown} handle */
+  const watchHandle = (handle) => {
+    for (const name of HANDLE_OPERATIONS) watch(handle, name);
     return handle;
+  };
+  hook(fs.promises, "open", async (real, ...args) => watchHandle(await real(...args)));
+  hook(fs.promises, "mkstemp", async (real, ...args) => {
+    const file = await real(...args);
+    watchHandle(file.handle);
+    return file;
   });
 }
 
@@ -113,6 +121,7 @@ function install() {
     watch(fs, `${name}Sync`);
     watch(fs.promises, name);
   }
+  splitTextWrites();
   if (hasMarks) watchHandlesAndSyncs();
 }
 

@@ -4,7 +4,7 @@
 const fs = require("node:fs");
 const { isMainThread } = require("node:worker_threads");
 
-const { hook } = require("./hook.cjs");
+const { hook } = require("../patches.cjs");
 
 const POLL_INTERVAL_MS = 1;
 

@@ -5,7 +5,7 @@
 "use strict";
 
 const { COPIES_MAX, checkpoint } = require("./checkpoints.cjs");
-const { hook } = require("./hook.cjs");
+const { hook } = require("../patches.cjs");
 
 // Later statements of a step get no copy, which leaves the remaining copies to its messages.
 const STATEMENT_COPIES_MAX = COPIES_MAX / 2;
@@ -21,14 +21,12 @@ function afterOutput(data) {
   if (lines.at(-1)?.includes('"timer"') === false) checkpoint(false);
 }
 
-/** Unlike `hook`, this keeps the receiver of a method. @param {any} owner @param {string} name */
+/** @param {object} owner @param {string} name */
 function watchStatements(owner, name) {
-  const real = owner[name];
-  /** @param {unknown[]} args */
-  owner[name] = function (...args) {
+  hook(owner, name, (real, ...args) => {
     checkpoint(false, STATEMENT_COPIES_MAX);
-    return real.apply(this, args);
-  };
+    return real(...args);
+  });
 }
 
 function hookSqlite() {

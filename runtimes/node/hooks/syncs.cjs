@@ -1,19 +1,26 @@
 // Logs how much of each file is durable. `sync_log.rs` describes the records.
+//
+// The hooks are in the native binding, where all forms of `fs` end. So they record the calls that
+// Node.js makes, after it has checked and interpreted the program's arguments.
 "use strict";
 
 const fs = require("node:fs");
 
-const { hook } = require("./hook.cjs");
+const { binding, hook } = require("../patches.cjs");
 
-const { fstatSync, lstatSync, openSync, readdirSync, writeSync } = fs;
+const { closeSync, fstatSync, lstatSync, openSync, readdirSync, statSync, writeSync } = fs;
 const { O_DSYNC, O_RDWR, O_SYNC, O_WRONLY } = fs.constants;
+const native = binding("fs");
 let log = -1;
 let hasFiles = false;
+/** @type {(isAsynchronous: boolean) => void} */
+let beforeSync = () => {};
 
-/** @param {string} kind @param {number} fd @param {number} [length] */
-function record(kind, fd, length) {
+/** @param {string} kind @param {number | string | Buffer} file @param {number} [length] */
+function record(kind, file, length) {
   try {
-    const status = fstatSync(fd, { bigint: true });
+    const options = /** @type {const} */ ({ bigint: true });
+    const status = typeof file === "number" ? fstatSync(file, options) : statSync(file, options);
     if (!status.isFile() && !status.isDirectory()) return;
     hasFiles = true;
     writeSync(log, `${kind} ${status.ino} ${length ?? status.size}\n`);
@@ -36,80 +43,57 @@ function recordCheckpoint(data) {
   writeSync(log, `checkpoint 0 0\n${listNames(data, ".")}`);
 }
 
-/** @param {number} fd @param {unknown} flags */
+/** @param {number} fd @param {number} flags */
 function recordOpen(fd, flags) {
-  if (typeof flags === "number" && flags & (O_WRONLY | O_RDWR)) {
-    record(flags & (O_SYNC | O_DSYNC) ? "synchronous" : "open", fd);
-  } else if (typeof flags === "string" && /[wa+]/.test(flags)) {
-    record(flags.includes("s") ? "synchronous" : "open", fd);
-  }
+  if (log < 0 || !(flags & (O_WRONLY | O_RDWR))) return;
+  record(flags & (O_SYNC | O_DSYNC) ? "synchronous" : "open", fd);
 }
 
-function hookDescriptors() {
-  hook(fs, "openSync", (real, path, flags, mode) => {
-    const fd = real(path, flags, mode);
-    recordOpen(fd, flags);
-    return fd;
-  });
-  hook(fs, "open", (real, ...args) => {
-    const callback = args.pop();
-    real(...args, (/** @type {unknown} */ error, /** @type {number} */ fd) => {
-      if (!error) recordOpen(fd, args[1]);
-      callback(error, fd);
-    });
-  });
+/** Observes the result of a native function, whichever form its caller uses.
+ * @param {string} name @param {(result: any, ...args: any[]) => void} observe */
+function afterSuccess(name, observe) {
+  hook(native, name, (real, ...args) => {
+    const request = args.at(-1);
+    /** @param {unknown} result */
+    const pass = (result) => {
+      observe(result, ...args);
+      return result;
+    };
 
-  for (const name of ["fsync", "fsyncSync", "fdatasync", "fdatasyncSync"]) {
-    hook(fs, name, (real, fd, callback) => {
-      record("sync", fd);
-      return real(fd, callback);
+    if (request === native.kUsePromises) return real(...args).then(pass);
+    if (!request?.oncomplete) return pass(real(...args));
+    hook(request, "oncomplete", (complete, ...results) => {
+      if (!results[0]) pass(results[1]);
+      complete(...results);
     });
-  }
+    return real(...args);
+  });
+}
 
-  for (const name of ["ftruncate", "ftruncateSync"]) {
-    hook(fs, name, (real, fd, ...args) => {
-      record("open", fd, typeof args[0] === "number" ? args[0] : 0);
-      return real(fd, ...args);
+function hookFiles() {
+  afterSuccess("open", (fd, _path, flags) => recordOpen(fd, flags));
+  afterSuccess("openFileHandle", (handle, _path, flags) => recordOpen(handle.fd, flags));
+  afterSuccess("mkstemp", ([, file]) => record("open", file.fd ?? file));
+  afterSuccess("copyFile", (_result, _source, target) => record("open", target, 0));
+
+  // These are recorded at once. A write that follows without waiting may reach the file first.
+  hook(native, "ftruncate", (real, ...args) => {
+    record("open", args[0], args[1]);
+    return real(...args);
+  });
+  for (const name of ["fsync", "fdatasync"]) {
+    hook(native, name, (real, ...args) => {
+      beforeSync(args.length > 1);
+      record("sync", args[0]);
+      return real(...args);
     });
   }
 
   // Node.js writes a string in one native call, but a buffer with the functions above.
-  hook(fs, "writeFileSync", (real, file, data, options) => {
-    const encoding = typeof options === "string" ? options : options?.encoding;
-    return real(file, typeof data === "string" ? Buffer.from(data, encoding) : data, options);
+  hook(native, "writeFileUtf8", (real, file, text, flag, mode) => {
+    if (typeof file === "number") return real(file, text, flag, mode);
+    return fs.writeFileSync(file, Buffer.from(text), { flag, mode });
   });
-}
-
-function hookPromises() {
-  hook(fs.promises, "open", async (real, path, flags, mode) => {
-    const handle = await real(path, flags, mode);
-    recordOpen(handle.fd, flags);
-    for (const name of ["sync", "datasync"]) {
-      hook(handle, name, (sync) => {
-        record("sync", handle.fd);
-        return sync();
-      });
-    }
-    hook(handle, "truncate", (truncate, length = 0) => {
-      record("open", handle.fd, length);
-      return truncate(length);
-    });
-    return handle;
-  });
-
-  // These open and sync their file natively, unless they are given a handle.
-  for (const [name, flag] of Object.entries({ writeFile: "w", appendFile: "a" })) {
-    hook(fs.promises, name, async (real, file, data, options) => {
-      if (file?.fd !== undefined) return real(file, data, options);
-      const handle = await fs.promises.open(file, options?.flag ?? flag, options?.mode);
-      try {
-        await real(handle, data, options);
-        if (options?.flush) await handle.sync();
-      } finally {
-        await handle.close();
-      }
-    });
-  }
 }
 
 /** Another program may sync a file that this one has written. */
@@ -132,16 +116,22 @@ function hookPrograms() {
 
 /** Opens the log. A launcher calls this again for each copy. @param {string} path */
 function begin(path) {
-  if (log >= 0) fs.closeSync(log);
+  if (log >= 0) closeSync(log);
+  // The log must not have a record about itself.
+  log = -1;
   log = openSync(path, "a");
+}
+
+/** Sets the function that runs before each sync. @param {typeof beforeSync} handler */
+function onSync(handler) {
+  beforeSync = handler;
 }
 
 /** @param {string} path */
 function install(path) {
   begin(path);
-  Reflect.set(process, Symbol.for("squall.syncs"), { begin, recordCheckpoint });
-  hookDescriptors();
-  hookPromises();
+  Reflect.set(process, Symbol.for("squall.syncs"), { begin, onSync, recordCheckpoint });
+  hookFiles();
   hookPrograms();
 }
 

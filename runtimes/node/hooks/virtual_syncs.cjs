@@ -1,14 +1,12 @@
 // Leaves out real syncs. In virtual time, a power loss follows the log of `syncs.cjs`.
 //
-// Each sync becomes an `fstat`. That rejects a closed file too, and takes the same way through the
-// thread pool, so callbacks keep their order.
+// An asynchronous sync becomes an `access`, which takes the same way through the thread pool, so
+// callbacks keep their order.
 "use strict";
 
-const fs = require("node:fs");
+const { constants, fstatSync } = require("node:fs");
 
-const { hook } = require("./hook.cjs");
-
-const { fstat, fstatSync } = fs;
+const { binding, hook } = require("../patches.cjs");
 
 /** Returns false if the real call would fail, which it then must do. @param {number} fd */
 function canSkip(fd) {
@@ -21,23 +19,14 @@ function canSkip(fd) {
 }
 
 function install() {
+  const native = binding("fs");
   for (const name of ["fsync", "fdatasync"]) {
-    hook(fs, `${name}Sync`, (real, fd) => (canSkip(fd) ? undefined : real(fd)));
-    hook(fs, name, (real, fd, callback) => {
-      if (!canSkip(fd) || typeof callback !== "function") return real(fd, callback);
-      fstat(fd, (error) => callback(error));
+    hook(native, name, (real, ...args) => {
+      const [fd, request] = args;
+      if (!canSkip(fd)) return real(...args);
+      return request && native.access("/", constants.F_OK, request);
     });
   }
-
-  hook(fs.promises, "open", async (real, ...args) => {
-    const handle = await real(...args);
-    for (const name of ["sync", "datasync"]) {
-      hook(handle, name, async (sync) => {
-        await (canSkip(handle.fd) ? handle.stat() : sync());
-      });
-    }
-    return handle;
-  });
 }
 
 module.exports = { install };

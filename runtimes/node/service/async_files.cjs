@@ -1,55 +1,54 @@
 // Performs the asynchronous file operations in the I/O phase of the virtual event loop.
 //
-// An operation takes effect only then, so a response that does not await it can overtake it. The
-// native signatures of the synchronous operations differ between versions of Node.js, so this file
-// calls the public ones.
+// An operation takes effect only then, so a response that does not await it can overtake it. It is
+// the same native function, called without its request, so Node.js converts the result itself.
 "use strict";
 
-const fs = { ...require("node:fs") };
+const { closeSync, writeSync } = require("node:fs");
 
-const { binding, wrap } = require("./bindings.cjs");
+const { binding, hook } = require("../patches.cjs");
 const { hideRealPath } = require("./data_directory.cjs");
-const { beginSync } = require("./files.cjs");
+const { throwIfInvalid } = require("./errors.cjs");
+const { beginSync, real } = require("./files.cjs");
 const loop = require("./loop.cjs");
 
 /** @typedef {(error: unknown, result?: unknown) => void} Callback */
+/** @typedef {(...args: any[]) => any} Operation */
 
 const native = binding("fs");
-/** The result of the latest synchronous call of the binding. @type {any} */
-let nativeResult;
 
-/** Returns the native result behind a public function's result. `stat` reuses its array.
- * @param {unknown} result */
-const unconverted = (result) => result && nativeResult.slice();
-
-/** The public functions that take the same arguments as the native ones. */
+/** The native functions whose synchronous form only lacks the request. */
 const DIRECT = [
-  ...["access", "close", "copyFile", "fchmod", "fchown", "ftruncate", "futimes", "chmod", "chown"],
-  ...["lchown", "link", "lutimes", "open", "read", "readlink", "rename", "rmdir", "unlink"],
-  "utimes",
+  ...["access", "chmod", "chown", "close", "copyFile", "fchmod", "fchown", "ftruncate", "futimes"],
+  ...["lchown", "link", "lutimes", "mkdir", "mkdtemp", "open", "read", "readBuffers", "readdir"],
+  ...["readdirRecursive", "readlink", "realpath", "rename", "rmdir", "symlink", "unlink", "utimes"],
+  ...["mkstemp", "writeBuffers"],
 ];
 
-/** The other operations, with their native arguments and results.
- * @type {Record<string, (...args: any[]) => unknown>} */
+/** The others. All forms of `stat` reuse one array, and a write does not throw its error.
+ * @type {Record<string, Operation>} */
 const ADAPTED = {
-  fstat: (fd, bigint) => unconverted(fs.fstatSync(fd, { bigint })),
-  lstat: (path, bigint) => unconverted(fs.lstatSync(path, { bigint })),
+  fstat: (fd, bigint) => native.fstat(fd, bigint, undefined, false).slice(),
+  lstat: (path, bigint) => native.lstat(path, bigint, undefined, true).slice(),
   stat: (path, bigint, throwIfNoEntry = true) =>
-    unconverted(fs.statSync(path, { bigint, throwIfNoEntry })),
-  statfs: (path, bigint) => unconverted(fs.statfsSync(path, { bigint })),
-  mkdir: (path, mode, recursive) => fs.mkdirSync(path, { mode, recursive }),
-  mkdtemp: (...args) => native.mkdtemp(...args),
-  openFileHandle: (path, flags, mode) => new FileHandle(fs.openSync(path, flags, mode)),
-  readBuffers: fs.readvSync,
-  readdir: (path, encoding, withFileTypes) =>
-    unconverted(fs.readdirSync(path, { encoding, withFileTypes })),
-  readdirRecursive: (...args) => native.readdirRecursive(...args),
-  realpath: fs.realpathSync.native,
-  symlink: (target, path) => fs.symlinkSync(target, path),
-  writeBuffer: fs.writeSync,
-  writeBuffers: fs.writevSync,
-  writeString: fs.writeSync,
+    native.stat(path, bigint, undefined, throwIfNoEntry)?.slice(),
+  statfs: (path, bigint) => native.statfs(path, bigint).slice(),
+  openFileHandle: (path, flags, mode) => new FileHandle(native.open(path, flags, mode)),
+  writeBuffer: writeSync,
+  writeString: writeSync,
 };
+
+/** Native code checks some arguments, and throws before it starts an operation. Each of these makes
+ * the same check, without an effect. @type {Record<string, Operation>} */
+const CHECKS = {
+  access: (_path, mode) => native.access("", mode),
+  copyFile: (_source, _target, mode) => real.copyFile.call(native, "", "", mode),
+};
+/** The functions whose first argument is a descriptor, which native code checks too. */
+const TAKE_DESCRIPTOR = [
+  ...["close", "fchmod", "fchown", "fdatasync", "fstat", "fsync", "ftruncate", "futimes"],
+  ...["read", "readBuffers", "writeBuffer", "writeBuffers", "writeString"],
+];
 
 /** @param {() => unknown} operation @param {Callback} callback */
 function perform(operation, callback) {
@@ -102,7 +101,7 @@ class FileHandle {
   }
 
   closeSync() {
-    fs.closeSync(this.releaseFD());
+    closeSync(this.releaseFD());
   }
 
   releaseFD() {
@@ -120,37 +119,53 @@ class FileHandle {
 const isRequest = (argument) =>
   argument === native.kUsePromises || argument instanceof native.FSReqCallback;
 
-/** @param {Function} operation @param {unknown[]} args */
-function callSynchronously(operation, args) {
-  try {
-    nativeResult = operation.apply(native, args);
-    return nativeResult;
-  } catch (error) {
-    throw hideRealPath(error);
-  }
+/** @param {string} name @param {any[]} args */
+function checkArguments(name, args) {
+  if (name in CHECKS) throwIfInvalid(() => CHECKS[name](...args));
+
+  const [fd] = args;
+  const isPlain = typeof fd === "number" && fd >= 0 && (fd | 0) === fd;
+  if (!isPlain && TAKE_DESCRIPTOR.includes(name)) throwIfInvalid(() => ADAPTED.fstat(fd, false));
 }
 
 /** Diverts the asynchronous calls of a native function.
  * @param {string} name @param {(args: any[], callback: Callback) => void} start */
 function divert(name, start) {
-  wrap(native, name, (operation) => (...args) => {
+  hook(native, name, (operation, ...args) => {
     const index = args.findIndex(isRequest);
-    if (index < 0) return callSynchronously(operation, args);
+    if (index < 0) {
+      try {
+        return operation(...args);
+      } catch (error) {
+        throw hideRealPath(error);
+      }
+    }
 
     const [request] = args.splice(index, 1);
+    checkArguments(name, args);
     if (request === native.kUsePromises) return toPromise((callback) => start(args, callback));
-    return start(args, (...results) => request.oncomplete(...results));
+    return start(args, (...results) => {
+      if (typeof request.oncomplete === "function") request.oncomplete(...results);
+    });
   });
 }
 
 function install() {
-  const direct = DIRECT.map((name) => [name, Reflect.get(fs, `${name}Sync`)]);
-  for (const [name, operation] of [...direct, ...Object.entries(ADAPTED)]) {
+  for (const name of [...DIRECT, ...Object.keys(ADAPTED)]) {
+    /** @type {Operation} */
+    const operation = ADAPTED[name] ?? ((...args) => native[name](...args));
     divert(name, (args, callback) => perform(() => operation(...args), callback));
   }
   for (const name of ["fsync", "fdatasync"]) {
     divert(name, ([fd], callback) => performSync(fd, name, callback));
   }
+
+  // For a promise, the native function returns a handle instead of a descriptor.
+  hook(native, "mkstemp", (create, ...args) => {
+    const result = create(...args);
+    if (args.at(-1) !== native.kUsePromises) return result;
+    return result.then((/** @type {any[]} */ [path, fd]) => [path, new FileHandle(fd)]);
+  });
 }
 
 module.exports = { install };

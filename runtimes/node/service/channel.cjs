@@ -141,11 +141,7 @@ function reportEscape(reason) {
 function start(onSeed) {
   const { values, payload } = call(`start ${realPid}`);
   scheduler.reset([Number(values[0]), Number(values[1]), ...parsePolicy(values.slice(2))]);
-  scheduler.useChannel({
-    endTurn,
-    // The reasons of nodes are whole sentences.
-    reportEscape: (reason) => reportEscape(reason.replace(/^it /, "")),
-  });
+  scheduler.useChannel({ endTurn, reportEscape });
   handleSeed = onSeed;
   return payload.toString();
 }

@@ -4,25 +4,28 @@
 
 const { randomInt } = require("node:crypto");
 const fs = require("node:fs");
-const { dirname, join } = require("node:path");
+const { join } = require("node:path");
+const { promisify } = require("node:util");
 
-const { binding, wrap } = require("./bindings.cjs");
-const { absolute } = require("./files.cjs");
+const { binding, hook } = require("../patches.cjs");
+const { fileError, throwIfInvalid } = require("./errors.cjs");
 const loop = require("./loop.cjs");
 
 const NAME_CHARACTERS = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
 const RANDOM_NAME_LENGTH = 6;
 
-const { existsSync, lstatSync, mkdirSync, readdirSync, rmdirSync, statSync, unlinkSync } = fs;
+const { O_CREAT, O_EXCL, O_RDWR } = fs.constants;
+const { existsSync, lstatSync, mkdirSync, opendirSync, openSync, readdirSync } = fs;
+const { rmdirSync, statSync, unlinkSync } = fs;
 const native = binding("fs");
 
-/** Returns the first directory that it has created. @param {string} path @param {number} mode
- * @returns {string | undefined} */
-function createTree(path, mode) {
-  if (statSync(path, { throwIfNoEntry: false })?.isDirectory()) return undefined;
-  const first = existsSync(dirname(path)) ? undefined : createTree(dirname(path), mode);
-  mkdirSync(path, mode);
-  return first ?? path;
+/** @param {typeof lstatSync} stat @param {fs.PathLike} path */
+function isDirectory(stat, path) {
+  try {
+    return stat(path).isDirectory();
+  } catch {
+    return false;
+  }
 }
 
 /** @param {string} path */
@@ -34,20 +37,29 @@ function removeTree(path) {
   rmdirSync(path);
 }
 
-/** @param {string | Buffer} prefix @param {string} [encoding] */
-function createTemporary(prefix, encoding) {
+/** Creates an entry whose name follows from the seed. Returns its path and the result of `create`.
+ * @template T @param {Function} real the native function @param {string | Buffer} prefix
+ * @param {BufferEncoding | "buffer"} encoding @param {(path: Buffer) => T} create
+ * @returns {[string | Buffer, T]} */
+function createTemporary(real, prefix, encoding, create) {
   const draw = () => NAME_CHARACTERS[randomInt(NAME_CHARACTERS.length)];
   for (;;) {
-    const path = String(prefix) + Array.from({ length: RANDOM_NAME_LENGTH }, draw).join("");
+    const name = Array.from({ length: RANDOM_NAME_LENGTH }, draw).join("");
+    const path = Buffer.concat([Buffer.from(prefix), Buffer.from(name)]);
     if (existsSync(path)) continue;
-    mkdirSync(path, 0o700);
-    return encoding === "buffer" ? Buffer.from(path) : path;
+
+    // The real function reports a directory that cannot be used.
+    if (!isDirectory(statSync, join(path.toString(), ".."))) real(prefix, encoding);
+    return [encoding === "buffer" ? path : path.toString(encoding || "utf8"), create(path)];
   }
 }
 
 /** Replaces the native handle of `fs.Dir`, which has the order of the real file system.
  * @param {fs.PathLike} path @param {any} [options] */
 function openDirectory(path, options) {
+  // The real function checks the arguments, and reports a directory that cannot be read.
+  opendirSync(path, options).closeSync();
+
   const settings = typeof options === "string" ? { encoding: options } : options;
   const entries = readdirSync(path, { encoding: settings?.encoding, withFileTypes: true });
   /** @param {any} entry */
@@ -70,14 +82,25 @@ function openDirectory(path, options) {
 }
 
 function replaceOpendir() {
-  /** @param {fs.PathLike} path @param {unknown} [options] */
-  const opendir = async (path, options) => {
-    await new Promise((resolve) => loop.complete(() => resolve(undefined)));
-    return openDirectory(path, options);
-  };
-  Object.assign(fs.promises, { opendir });
-  Object.assign(fs, { opendir: require("node:util").callbackify(opendir) });
-  Object.assign(fs, { opendirSync: openDirectory });
+  hook(fs, "opendirSync", (_real, path, options) => openDirectory(path, options));
+
+  hook(fs, "opendir", (real, ...args) => {
+    const [path, options, callback] = typeof args[1] === "function" ? [args[0], {}, args[1]] : args;
+    if (typeof callback !== "function") return real(...args);
+    throwIfInvalid(() => opendirSync(path, options).closeSync());
+
+    return loop.complete(() => {
+      let directory;
+      try {
+        directory = openDirectory(path, options);
+      } catch (error) {
+        // Only the asynchronous form names the path.
+        return callback(fileError(Object(error).code, "opendir", String(path)));
+      }
+      callback(null, directory);
+    });
+  });
+  fs.promises.opendir = promisify(fs.opendir);
 }
 
 /** With a filter, Node.js copies a tree in JavaScript, one file at a time. */
@@ -87,24 +110,35 @@ function splitCopies() {
     [fs, "cpSync"],
     [fs.promises, "cp"],
   ])) {
-    wrap(owner, name, (copy) => (source, target, ...rest) => {
-      const options = typeof rest[0] === "function" ? {} : rest.shift();
-      return copy(source, target, { ...options, filter: options?.filter ?? (() => true) }, ...rest);
+    hook(owner, name, (copy, source, target, ...rest) => {
+      const isOmitted = typeof rest[0] === "function" && owner === fs && name === "cp";
+      const [options = {}, ...others] = isOmitted ? [undefined, ...rest] : rest;
+      const isValid = typeof options === "object" && options !== null && !Array.isArray(options);
+      if (!isValid || options.filter !== undefined) return copy(source, target, ...rest);
+      return copy(source, target, { ...options, filter: () => true }, ...others);
     });
   }
 }
 
 function install() {
-  wrap(native, "mkdir", (mkdir) => (...args) => {
-    const [path, mode, isRecursive] = args;
-    return isRecursive ? createTree(absolute(path), mode) : mkdir(...args);
+  // Most programs make sure that their directory exists at each start, which changes nothing.
+  hook(native, "mkdir", (mkdir, ...args) => {
+    const [path, , isRecursive] = args;
+    return isRecursive && isDirectory(statSync, path) ? undefined : mkdir(...args);
   });
-  wrap(native, "rmSync", (remove) => (path, retries, isRecursive, delay) => {
-    const isDirectory = lstatSync(path, { throwIfNoEntry: false })?.isDirectory();
-    if (isDirectory && !isRecursive) return remove.call(native, path, retries, isRecursive, delay);
-    return removeTree(absolute(path));
+  hook(native, "rmSync", (remove, ...args) => {
+    const [path, , isRecursive] = args;
+    if (isDirectory(lstatSync, path) && !isRecursive) return remove(...args);
+    return removeTree(Buffer.from(path).toString());
   });
-  native.mkdtemp = createTemporary;
+
+  hook(native, "mkdtemp", (real, prefix, encoding) => {
+    return createTemporary(real, prefix, encoding, (path) => mkdirSync(path, 0o700))[0];
+  });
+  hook(native, "mkstemp", (real, prefix, encoding) => {
+    const flags = O_RDWR | O_CREAT | O_EXCL;
+    return createTemporary(real, prefix, encoding, (path) => openSync(path, flags, 0o600));
+  });
   replaceOpendir();
   splitCopies();
 }

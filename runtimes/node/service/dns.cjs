@@ -1,8 +1,9 @@
 // Replaces the name lookups of `dns`, which `net` and `dgram` also use.
 "use strict";
 
-const { binding, errorNumber } = require("./bindings.cjs");
+const { binding } = require("../patches.cjs");
 const channel = require("./channel.cjs");
+const { errorNumber } = require("./errors.cjs");
 const loop = require("./loop.cjs");
 
 /** @typedef {{oncomplete: (error: number | string, ...results: unknown[]) => void}} Request */

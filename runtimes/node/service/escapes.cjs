@@ -1,37 +1,21 @@
-// Detects the operations that reach outside the simulation, before they take effect.
+// Detects the operations that a node may perform, but that would take a server outside its
+// simulated machine.
 "use strict";
 
-const crypto = require("node:crypto");
-const modules = require("node:module");
-const workers = require("node:worker_threads");
-
-const { binding, withoutWarnings, wrap } = require("./bindings.cjs");
+const { binding } = require("../patches.cjs");
+const shared = require("../shim/escapes.cjs");
 const { reportEscape } = require("./channel.cjs");
 
-/** @param {any} owner @param {string[]} names @param {string} reason */
-function refuse(owner, names, reason) {
-  for (const name of names) {
-    // A proxy also intercepts `new`, and keeps the prototype for `instanceof` and `extends`.
-    if (!owner[name]) continue;
-    const trap = () => reportEscape(reason);
-    const value = new Proxy(owner[name], { apply: trap, construct: trap });
-    Object.defineProperty(owner, name, { value, writable: true, configurable: true });
-  }
-}
+const { optionalModule, refuse } = shared;
 
-function refuseProcessesAndThreads() {
-  const subprocess = "starts a subprocess";
-  refuse(binding("process_wrap"), ["Process"], subprocess);
-  refuse(binding("spawn_sync"), ["spawn"], subprocess);
-  refuse(process, ["execve"], "replaces its process");
-  refuse(workers, ["Worker"], "starts a worker thread");
-  refuse(modules, ["register"], "registers module hooks, which run in a worker thread");
-  for (const owner of [workers, globalThis]) {
-    refuse(owner, ["BroadcastChannel"], "opens a BroadcastChannel");
-  }
-  refuse(Atomics, ["waitAsync"], "calls Atomics.waitAsync");
+/** The functions of the file binding that change nothing, and have no asynchronous form. */
+const HARMLESS_FILE_FUNCTIONS = [
+  ...["cpSyncCheckPaths", "existsSync", "getFormatOfExtensionlessFile", "internalModuleStat"],
+  ...["legacyMainResolve", "FSReqCallback", "FileHandle", "StatWatcher"],
+];
 
-  // These take effect before the program's first statement.
+/** These take effect before the program's first statement. */
+function refuseLoaders() {
   const options = [...process.execArgv, process.env.NODE_OPTIONS].join(" ");
   if (/\/tsx(\/dist\/cli\.[cm]?js)?$/.test(process.argv[1] ?? "") || /[ =]tsx\b/.test(options)) {
     reportEscape("runs tsx and its subprocess (use `node FILE.ts` instead)");
@@ -42,72 +26,39 @@ function refuseProcessesAndThreads() {
 }
 
 function refuseSockets() {
-  refuse(binding("pipe_wrap").Pipe.prototype, ["bind", "connect"], "uses a Unix socket");
   refuse(binding("pipe_wrap").Pipe.prototype, ["open"], "uses a pipe that it has inherited");
   refuse(binding("js_stream"), ["JSStream"], "uses TLS or HTTP/2");
   refuse(binding("inspector"), ["open"], "opens the inspector's port");
 }
 
 function refuseNativeFiles() {
-  const watching = "watches a file";
-  refuse(binding("fs_event_wrap").FSEvent.prototype, ["start"], watching);
-  refuse(binding("fs").StatWatcher.prototype, ["start"], watching);
-  refuse(require("node:fs"), ["openAsBlob"], "reads a file as a Blob");
-  refuse(process, ["dlopen"], "loads a native addon");
+  refuse(require("node:fs"), ["openAsBlob", "openAsBlobSync"], "reads a file as a Blob");
 
   // SQLite makes its own system calls.
-  const sqlite = withoutWarnings(() => process.getBuiltinModule("node:sqlite"));
-  if (sqlite) refuse(sqlite, ["DatabaseSync", "Database"], "uses SQLite");
-}
-
-/** OpenSSL has its own random numbers, which no seed controls. */
-function refuseNativeRandomness() {
-  const keys = "generates a cryptographic key";
-  for (const name of ["generateKey", "generateKeyPair", "generatePrime"]) {
-    refuse(crypto, [name, `${name}Sync`], keys);
-  }
-  for (const { prototype } of [crypto.ECDH, crypto.DiffieHellman, crypto.DiffieHellmanGroup]) {
-    refuse(prototype, ["generateKeys"], keys);
-  }
-  refuse(Object.getPrototypeOf(crypto.webcrypto.subtle), ["generateKey"], keys);
-  refuse(crypto, ["publicEncrypt"], "encrypts with random padding");
-
-  const signature = "makes a randomized signature";
-  /** @param {any} key a key in any form that `crypto.sign` accepts */
-  const checkKey = (key) => {
-    const inner = key?.key ?? key;
-    const { asymmetricKeyType: type } =
-      inner instanceof crypto.KeyObject ? inner : crypto.createPrivateKey(key);
-    const isPss = key.padding === crypto.constants.RSA_PKCS1_PSS_PADDING;
-    if (isPss || ["ec", "dsa", "rsa-pss"].includes(type ?? "")) reportEscape(signature);
-  };
-  /** @param {unknown} algorithm */
-  const checkAlgorithm = (algorithm) => {
-    const name = String(Object(algorithm).name ?? algorithm);
-    if (/^(ECDSA|RSA-PSS)$/i.test(name)) reportEscape(signature);
-  };
-  checkArgument(crypto, "sign", 2, checkKey);
-  checkArgument(crypto.Sign.prototype, "sign", 0, checkKey);
-  checkArgument(Object.getPrototypeOf(crypto.webcrypto.subtle), "sign", 0, checkAlgorithm);
-}
-
-/** @param {object} owner @param {string} name @param {number} index
- * @param {(argument: unknown) => void} check */
-function checkArgument(owner, name, index, check) {
-  wrap(owner, name, (original) => {
-    /** @this {unknown} */
-    return function (...args) {
-      check(args[index]);
-      return original.apply(this, args);
-    };
-  });
+  refuse(optionalModule("node:sqlite"), ["DatabaseSync", "Database"], "uses SQLite");
 }
 
 function install() {
-  refuseProcessesAndThreads();
+  shared.install();
+  refuseLoaders();
   refuseSockets();
   refuseNativeFiles();
-  refuseNativeRandomness();
 }
 
-module.exports = { install };
+/** Refuses each function of the file binding that the shim has left as it was. Any release of
+ * Node.js can add one, which would change files without a report.
+ * @param {Record<string, unknown>} original the binding's members before the shim */
+function refuseUnknownFileFunctions(original) {
+  const native = binding("fs");
+  for (const [name, member] of Object.entries(original)) {
+    if (typeof member !== "function" || native[name] !== member) continue;
+    if (HARMLESS_FILE_FUNCTIONS.includes(name)) continue;
+
+    // `fs` has already copied the class of a job.
+    const reason = `calls Node.js's native file function ${name}`;
+    if (name.endsWith("Job")) refuse(member.prototype, ["run"], reason);
+    else refuse(native, [name], reason);
+  }
+}
+
+module.exports = { install, refuseUnknownFileFunctions };

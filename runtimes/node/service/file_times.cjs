@@ -7,8 +7,8 @@
 const { Stats, fstatSync, lstatSync, statSync } = require("node:fs");
 const { dirname } = require("node:path");
 
+const { binding, hook } = require("../patches.cjs");
 const { clock } = require("../shim/scheduler.cjs");
-const { binding, wrap } = require("./bindings.cjs");
 const { reportEscape } = require("./channel.cjs");
 const { listInodes } = require("./data_directory.cjs");
 
@@ -72,8 +72,8 @@ function guardUnknownTimes() {
 function install() {
   guardUnknownTimes();
   for (const name of ["stat", "lstat", "fstat"]) {
-    wrap(native, name, (stat) => (...args) => {
-      const fields = stat.apply(native, args);
+    hook(native, name, (stat, ...args) => {
+      const fields = stat(...args);
       if (fields) replaceTimes(fields);
       return fields;
     });
@@ -82,8 +82,8 @@ function install() {
   /** @type {Record<string, Function>} */
   const setters = { utimes: statSync, lutimes: lstatSync, futimes: fstatSync };
   for (const [name, stat] of Object.entries(setters)) {
-    wrap(native, name, (setTimes) => (...args) => {
-      setTimes.apply(native, args);
+    hook(native, name, (setTimes, ...args) => {
+      setTimes(...args);
       if (args.at(-1)?.errno === undefined) touch(stat(args[0]).ino, args[2] * 1e6);
     });
   }

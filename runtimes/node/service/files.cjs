@@ -7,9 +7,10 @@
 const fs = require("node:fs");
 const { resolve } = require("node:path");
 
+const { binding, hook } = require("../patches.cjs");
 const scheduler = require("../shim/scheduler.cjs");
-const { binding, fileError, wrap } = require("./bindings.cjs");
 const channel = require("./channel.cjs");
+const { fileError } = require("./errors.cjs");
 const times = require("./file_times.cjs");
 
 const { O_APPEND, O_CREAT, O_DSYNC, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = fs.constants;
@@ -20,6 +21,8 @@ const STANDARD_ERROR = 2;
  * @typedef {{inode: bigint, flags: number, position: number}} OpenFile */
 
 const native = binding("fs");
+/** The native functions before they are replaced. @type {Record<string, Function>} */
+const real = { ...native };
 /** @type {Map<number, OpenFile>} */
 const openFiles = new Map();
 
@@ -40,10 +43,10 @@ function beginChange(syscall, path) {
 /** Reports the calls of a function that changes the path in one of its arguments.
  * @param {string} name @param {number} pathIndex @param {string} syscall */
 function reportPathChanges(name, pathIndex, syscall = name) {
-  wrap(native, name, (operation) => (...args) => {
+  hook(native, name, (operation, ...args) => {
     const path = absolute(args[pathIndex]);
     beginChange(syscall, path);
-    const result = operation.apply(native, args);
+    const result = operation(...args);
     times.touchPath(path);
     channel.call("changed", path);
     return result;
@@ -51,24 +54,24 @@ function reportPathChanges(name, pathIndex, syscall = name) {
 }
 
 function reportRenames() {
-  wrap(native, "rename", (rename) => (...args) => {
+  hook(native, "rename", (rename, ...args) => {
     const paths = args.slice(0, 2).map(absolute);
     for (const path of paths) beginChange("rename", path);
-    rename.apply(native, args);
+    rename(...args);
     channel.call("renamed", paths.join("\0"));
   });
 }
 
 function reportOpening() {
-  wrap(native, "open", (open) => (...args) => {
+  hook(native, "open", (open, ...args) => {
     const path = absolute(args[0]);
     const flags = args[1];
     if (/^\/dev\/u?random$/.test(path)) channel.reportEscape(`reads ${path}`);
     if (path === "/dev/stdin" || path === "/dev/fd/0") args[0] = "/dev/null";
-    if (!(flags & (O_WRONLY | O_RDWR | O_CREAT | O_TRUNC))) return open.apply(native, args);
+    if (!(flags & (O_WRONLY | O_RDWR | O_CREAT | O_TRUNC))) return open(...args);
 
     beginChange("open", path);
-    const fd = open.apply(native, args);
+    const fd = open(...args);
     const status = fstatSync(fd, { bigint: true });
     if (status.isFile() && flags & (O_WRONLY | O_RDWR)) {
       openFiles.set(fd, { inode: status.ino, flags, position: 0 });
@@ -78,9 +81,9 @@ function reportOpening() {
     return fd;
   });
 
-  wrap(native, "close", (close) => (...args) => {
+  hook(native, "close", (close, ...args) => {
     openFiles.delete(args[0]);
-    return args[0] === 0 ? undefined : close.apply(native, args);
+    return args[0] === 0 ? undefined : close(...args);
   });
 }
 
@@ -92,7 +95,7 @@ function beginWrite(file, syscall) {
 
 /** Returns whether an operation ignores the position of its file. @param {unknown} position */
 const isExplicit = (position) =>
-  (typeof position === "number" || typeof position === "bigint") && position >= 0;
+  (Number.isSafeInteger(position) || typeof position === "bigint") && Number(position) >= 0;
 
 /** Returns the offset of a completed write, or NaN, and advances the file's position.
  * @param {number} fd @param {OpenFile} file @param {number} count @param {unknown} position */
@@ -107,15 +110,15 @@ function locateWrite(fd, file, count, position) {
 
 /** @param {string} name @param {number} positionIndex */
 function reportWrites(name, positionIndex) {
-  wrap(native, name, (write) => (...args) => {
+  hook(native, name, (write, ...args) => {
     const file = openFiles.get(args[0]);
     if (!file) {
       if (args[0] === 0 && !channel.isTransferring()) throw fileError("EBADF", "write");
-      return write.apply(native, args);
+      return write(...args);
     }
 
     beginWrite(file, "write");
-    const count = write.apply(native, args);
+    const count = write(...args);
     if (hasFailed(args) || count === 0) return count;
 
     const offset = locateWrite(args[0], file, count, args[positionIndex]);
@@ -127,10 +130,10 @@ function reportWrites(name, positionIndex) {
 }
 
 function reportTruncation() {
-  wrap(native, "ftruncate", (truncate) => (...args) => {
+  hook(native, "ftruncate", (truncate, ...args) => {
     const file = openFiles.get(args[0]);
     if (file) beginWrite(file, "ftruncate");
-    truncate.apply(native, args);
+    truncate(...args);
     if (!file) return;
 
     times.touch(file.inode);
@@ -141,9 +144,9 @@ function reportTruncation() {
 /** Follows the position of a file, and presents the channel as an empty standard input.
  * @param {string} name @param {number} positionIndex */
 function trackReads(name, positionIndex) {
-  wrap(native, name, (read) => (...args) => {
+  hook(native, name, (read, ...args) => {
     if (args[0] === 0 && !channel.isTransferring()) return 0;
-    const count = read.apply(native, args);
+    const count = read(...args);
     const file = openFiles.get(args[0]);
     if (file && !isExplicit(args[positionIndex])) file.position += count;
     return count;
@@ -164,19 +167,20 @@ function splitWholeFileOperations() {
     }
   }
 
-  wrap(native, "writeFileUtf8", () => (file, text, flags, mode) => {
+  hook(native, "writeFileUtf8", (writeAll, file, text, flags, mode) => {
+    if (typeof file === "number" && file < 0) return writeAll(file, text, flags, mode);
     const bytes = Buffer.from(text);
-    withDescriptor(file, flags, mode, (fd) => {
+    return withDescriptor(file, flags, mode, (fd) => {
       for (let written = 0; written < bytes.length; ) written += writeSync(fd, bytes, written);
     });
   });
 
-  wrap(native, "readFileUtf8", (read) => (file, flags) => {
+  hook(native, "readFileUtf8", (read, file, flags) => {
     if (file === 0) return "";
     return withDescriptor(file, flags, undefined, (fd) => {
       const openFile = openFiles.get(fd);
       if (openFile) openFile.position = NaN;
-      return read.call(native, fd, flags);
+      return read(fd, flags);
     });
   });
 }
@@ -184,13 +188,14 @@ function splitWholeFileOperations() {
 /** Begins a sync. Each call of the result returns a delay in µs, or 0 once the sync is complete.
  * @param {number} fd @param {string} syscall @returns {() => number} */
 function beginSync(fd, syscall) {
-  if (fd <= STANDARD_ERROR) return () => 0;
   let inode = openFiles.get(fd)?.inode;
   try {
     inode ??= fstatSync(fd, { bigint: true }).ino;
   } catch {
-    throw fileError("EBADF", syscall);
+    // The real function reports an invalid descriptor.
+    real[syscall].call(native, fd);
   }
+  if (fd <= STANDARD_ERROR) return () => 0;
 
   let isRepeated = 0;
   return () => {
@@ -217,11 +222,11 @@ function install() {
   splitWholeFileOperations();
 
   for (const name of ["fsync", "fdatasync"]) {
-    native[name] = (/** @type {number} */ fd) => {
+    hook(native, name, (_real, fd) => {
       const advance = beginSync(fd, name);
       for (let delay = advance(); delay > 0; delay = advance()) scheduler.block(delay);
-    };
+    });
   }
 }
 
-module.exports = { absolute, beginSync, install };
+module.exports = { beginSync, install, real };

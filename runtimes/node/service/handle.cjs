@@ -3,8 +3,8 @@
 
 const { AsyncResource } = require("node:async_hooks");
 
-const { errorNumber } = require("./bindings.cjs");
 const channel = require("./channel.cjs");
+const { errorNumber } = require("./errors.cjs");
 const loop = require("./loop.cjs");
 
 const READABLE = 1;

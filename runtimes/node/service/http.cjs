@@ -1,12 +1,10 @@
-// Moves the internal timers and clock readings of `net` and `http` to virtual time.
+// Moves the internal clock readings of `http` to virtual time.
 "use strict";
 
 const http = require("node:http");
-const net = require("node:net");
 
+const { findSymbol, hook } = require("../patches.cjs");
 const { clock } = require("../shim/scheduler.cjs");
-const { Timeout } = require("../shim/timers.cjs");
-const { findSymbol, wrap } = require("./bindings.cjs");
 
 /** The index of a parser's callback for the first byte of a request. */
 const ON_MESSAGE_BEGIN = 0;
@@ -15,32 +13,7 @@ const ON_MESSAGE_BEGIN = 0;
  * @type {WeakMap<object, {rank: number, start: number}>} */
 const connections = new WeakMap();
 let connectionCount = 0;
-/** @type {symbol | undefined} */
-let idleTimerKey;
 let date = { second: NaN, header: "" };
-
-/** The original starts a real timer. `net` refreshes and clears whichever timer it finds.
- * @this {any} @param {number} ms @param {() => void} [callback] */
-function setIdleTimeout(ms, callback) {
-  if (this.destroyed) return this;
-  if (typeof ms !== "number" || !(ms >= 0 && ms < Infinity)) return rejectTimeout.call(this, ms);
-
-  idleTimerKey ??= findSymbol(this, "timeout");
-  this.timeout = ms;
-  this[idleTimerKey]?.close();
-  if (ms === 0) {
-    if (callback) this.removeListener("timeout", callback);
-    return this;
-  }
-
-  const delay = Math.min(ms, 2 ** 31 - 1);
-  this[idleTimerKey] = new Timeout(() => this._onTimeout(), delay, [], false).unref();
-  if (callback) this.once("timeout", callback);
-  return this;
-}
-
-/** The original, which throws the error for an invalid duration. */
-const rejectTimeout = net.Socket.prototype.setTimeout;
 
 /** Node.js would take the header from the real clock. Few clients use it, so this does not count
  * as a reading of the wall clock. */
@@ -53,21 +26,18 @@ function dateHeader() {
 }
 
 function replaceDateHeader() {
-  wrap(http.ServerResponse.prototype, "_storeHeader", (storeHeader) => {
-    /** @this {any} */
-    return function (firstLine, headers) {
-      if (!this.sendDate) return storeHeader.call(this, firstLine, headers);
+  hook(http.ServerResponse.prototype, "_storeHeader", function (storeHeader, ...args) {
+    if (!this.sendDate) return storeHeader(...args);
 
-      this.sendDate = false;
-      try {
-        storeHeader.call(this, firstLine, headers);
-      } finally {
-        this.sendDate = true;
-      }
-      if (!/\ndate:/i.test(this._header)) {
-        this._header = `${this._header.slice(0, -2)}${dateHeader()}\r\n`;
-      }
-    };
+    this.sendDate = false;
+    try {
+      storeHeader(...args);
+    } finally {
+      this.sendDate = true;
+    }
+    if (!/\ndate:/i.test(this._header)) {
+      this._header = `${this._header.slice(0, -2)}${dateHeader()}\r\n`;
+    }
   });
 }
 
@@ -128,16 +98,12 @@ function deferWebSocketExports() {
 
 function install() {
   deferWebSocketExports();
-  Object.assign(net.Socket.prototype, { setTimeout: setIdleTimeout });
   replaceDateHeader();
-  wrap(http.Server.prototype, "emit", (emit) => {
-    /** @this {http.Server} */
-    return function (event, ...args) {
-      const hasListeners = emit.call(this, event, ...args);
-      // Only a server that listens has a list of connections.
-      if (event === "connection" && this.listening) trackRequests(this, args[0]);
-      return hasListeners;
-    };
+  hook(http.Server.prototype, "emit", function (emit, event, ...args) {
+    const hasListeners = emit(event, ...args);
+    // Only a server that listens has a list of connections.
+    if (event === "connection" && this.listening) trackRequests(this, args[0]);
+    return hasListeners;
   });
 }
 

@@ -1,8 +1,8 @@
 // Runs an unmodified server in virtual time. `runtimes/services.md` specifies the protocol.
 //
 // The parts replace the native bindings below `net`, `dgram`, `dns` and `fs`, so validation,
-// buffering and error messages remain those of Node.js. Those modules copy their bindings and the
-// timer functions when they are loaded, so each part must be installed before its module loads.
+// buffering and error messages remain those of Node.js. Those modules copy their bindings and
+// `setImmediate` when they are loaded, so each part must be installed before its module loads.
 "use strict";
 
 /** Returns whether this process is npm, about to run a script. The script inherits the channel. */
@@ -23,6 +23,7 @@ function enableCompileCache() {
 
 function install() {
   const saveCompiledCode = enableCompileCache();
+  const originalFileFunctions = { ...require("../patches.cjs").binding("fs") };
   const channel = require("./channel.cjs");
   const loop = require("./loop.cjs");
   const timers = require("../shim/timers.cjs");
@@ -33,6 +34,7 @@ function install() {
   const randomness = require("../shim/randomness.cjs");
   const hostName = channel.start(randomness.mixSeed);
   require("./machine.cjs").install(hostName);
+  require("../shim/measurements.cjs").install();
   clocks.install();
   randomness.install();
   for (const part of [timers, clocks, randomness]) part.begin(globalThis);
@@ -40,11 +42,15 @@ function install() {
   // Node.js would save the code when it exits, but a server is always killed.
   loop.install(saveCompiledCode);
   require("./runtime.cjs").install();
-  require("./escapes.cjs").install();
+  const escapes = require("./escapes.cjs");
+  escapes.install();
   require("./files.cjs").install();
   require("./directories.cjs").install();
   require("./async_files.cjs").install();
-  require("./file_jobs.cjs").install();
+  const fileJobs = require("../hooks/file_jobs.cjs");
+  fileJobs.splitReads();
+  fileJobs.splitWrites();
+  escapes.refuseUnknownFileFunctions(originalFileFunctions);
   require("./dns.cjs").install();
   require("./udp.cjs").install();
   require("./tcp.cjs").install();

@@ -42,7 +42,6 @@ class Immediate {
 
   /** @param {(...args: unknown[]) => void} callback @param {unknown[]} args */
   constructor(callback, args) {
-    if (typeof callback !== "function") throw new TypeError("the callback must be a function");
     this.#callback = callback;
     this.#args = args;
     immediates.add(this);

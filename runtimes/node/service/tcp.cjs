@@ -1,8 +1,9 @@
 // Replaces the native handle of `net.Socket` and `net.Server`. It follows libuv's `stream.c`.
 "use strict";
 
-const { binding, errorNumber } = require("./bindings.cjs");
+const { binding } = require("../patches.cjs");
 const { reportEscape } = require("./channel.cjs");
+const { errorNumber } = require("./errors.cjs");
 const { Handle, READABLE, WRITABLE } = require("./handle.cjs");
 const loop = require("./loop.cjs");
 
@@ -34,6 +35,7 @@ class TCP extends Handle {
   #isListening = false;
   #isReading = false;
   #isShutDown = false;
+  #typeOfService = 0;
   /** libuv reports an address that is in use only from `listen` or `connect`. */
   #bindError = 0;
   /** @type {Request | null} */
@@ -286,6 +288,16 @@ class TCP extends Handle {
   /** @param {boolean} isEnabled */
   setNoDelay(isEnabled) {
     return this.setOption("nodelay", isEnabled);
+  }
+
+  /** The type of service only tunes performance. @param {number} value */
+  setTypeOfService(value) {
+    this.#typeOfService = value;
+    return 0;
+  }
+
+  getTypeOfService() {
+    return this.#typeOfService;
   }
 
   /** @param {boolean} isEnabled @param {number} idleSeconds 0 keeps the system's settings */

@@ -1,8 +1,9 @@
 // Replaces the native handle of `dgram.Socket`.
 "use strict";
 
-const { binding, errorNumber } = require("./bindings.cjs");
+const { binding } = require("../patches.cjs");
 const { reportEscape } = require("./channel.cjs");
+const { errorNumber } = require("./errors.cjs");
 const { Handle, READABLE, parseAddress } = require("./handle.cjs");
 
 const DATAGRAM_BYTES_MAX = 1 << 16;

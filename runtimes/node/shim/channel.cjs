@@ -13,12 +13,24 @@ let unsent = [];
 let unsentBytes = 0;
 let linesRead = 0;
 let handleTurnEnd = () => {};
+let isTransferring = false;
+
+/** Uses a real standard stream, which `streams.cjs` would otherwise divert.
+ * @param {() => number} operation */
+function transfer(operation) {
+  isTransferring = true;
+  try {
+    return operation();
+  } finally {
+    isTransferring = false;
+  }
+}
 
 /** Writes all of `bytes` to a real descriptor. @param {number} descriptor @param {Buffer} bytes */
 function writeAll(descriptor, bytes) {
   for (let sent = 0; sent < bytes.length; ) {
     try {
-      sent += writeSync(descriptor, bytes, sent);
+      sent += transfer(() => writeSync(descriptor, bytes, sent));
     } catch (error) {
       if (/** @type {NodeJS.ErrnoException} */ (error).code !== "EAGAIN") return;
     }
@@ -44,7 +56,8 @@ function send(text) {
 function readLine() {
   const parts = [received];
   while (!parts[parts.length - 1].includes(NEWLINE)) {
-    parts.push(Buffer.from(chunk.subarray(0, readSync(0, chunk) || process.exit(0))));
+    const count = transfer(() => readSync(0, chunk)) || process.exit(0);
+    parts.push(Buffer.from(chunk.subarray(0, count)));
   }
   const all = Buffer.concat(parts);
   const end = all.indexOf(NEWLINE);
@@ -68,9 +81,10 @@ function endTurn(wake) {
   return { monotonic, wallOffset, message };
 }
 
-/** Reports an operation that cannot be simulated. @param {string} reason @returns {never} */
+/** Reports an operation that cannot be simulated.
+ * @param {string} reason such as "starts a subprocess" @returns {never} */
 function reportEscape(reason) {
-  const body = { type: "turn", read: 0, wake: -1, own: reason };
+  const body = { type: "turn", read: 0, wake: -1, own: `it ${reason}` };
   send(`${JSON.stringify({ src: "", dest: "timer", body })}\n`);
   for (;;) readLine();
 }
@@ -80,4 +94,14 @@ function onTurnEnd(handler) {
   handleTurnEnd = handler;
 }
 
-module.exports = { endTurn, onTurnEnd, readLine, reportEscape, send, write, writeAll };
+module.exports = {
+  endTurn,
+  /** Returns whether the current file operation is the channel's own. */
+  isTransferring: () => isTransferring,
+  onTurnEnd,
+  readLine,
+  reportEscape,
+  send,
+  write,
+  writeAll,
+};

@@ -20,7 +20,8 @@ if (require("node:worker_threads").isMainThread) {
     for (const part of parts) part.begin(realm);
   };
   for (const part of parts) part.install();
-  require("./escapes.cjs").install();
+  require("./measurements.cjs").install();
+  require("./escapes.cjs").installForNode();
   begin(globalThis);
   const value = { begin, onStop: scheduler.onStop, onTurnEnd, readLine, send };
   Object.defineProperty(globalThis, Symbol.for("squall.shim"), { value });

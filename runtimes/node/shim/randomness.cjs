@@ -1,12 +1,15 @@
-// Derives `Math.random`, the random values of `crypto` and the facts about the machine from the seed.
+// Derives `Math.random`, the random values of `crypto` and the process id from the seed.
+//
+// Each real function runs first. It checks the arguments and allocates the result, which then gets
+// other bytes.
 "use strict";
 
 const crypto = require("node:crypto");
-const os = require("node:os");
 
+const { hook, replace, replaceResult } = require("../patches.cjs");
+const clocks = require("./clocks.cjs");
 const { settings } = require("./scheduler.cjs");
 
-const CPU_COUNT = 4;
 const POOL_BYTES = 4096;
 
 /** @type {crypto.Cipheriv} */
@@ -26,8 +29,9 @@ const random = () => (take(6).readUIntBE(0, 6) * 32 + (take(1)[0] >>> 3)) / 2 **
 /** @param {any} target a typed array or an `ArrayBuffer` @param {number} [size] */
 function fill(target, offset = 0, size) {
   const unit = target.BYTES_PER_ELEMENT ?? 1;
-  const start = (target.byteOffset ?? 0) + offset * unit;
-  const length = size === undefined ? target.byteLength - offset * unit : size * unit;
+  const skipped = Math.trunc(offset * unit);
+  const start = (target.byteOffset ?? 0) + skipped;
+  const length = size === undefined ? target.byteLength - skipped : Math.trunc(size * unit);
   take(length).copy(Buffer.from(target.buffer ?? target, start, length));
   return target;
 }
@@ -38,36 +42,54 @@ function randomUUID() {
   return bytes.toString("hex").replace(/(.{8})(.{4})(.{4})(.{4})/, "$1-$2-$3-$4-");
 }
 
-/** @param {number[]} bounds */
-function randomInt(...bounds) {
-  const [low, high] = bounds.length === 1 ? [0, bounds[0]] : bounds;
-  if (!(low < high)) throw new RangeError("max must be greater than min");
-  return low + Math.floor(random() * (high - low));
+/** A version 7 UUID is a random one whose first 48 bits are the time (RFC 9562, section 5.7). */
+function randomUUIDv7() {
+  const time = clocks.now().toString(16).padStart(12, "0");
+  return `${time.slice(0, 8)}-${time.slice(8)}-7${randomUUID().slice(15)}`;
 }
 
-/** Adds the form of a function that takes a callback. @param {Function} compute */
-const withCallback =
-  (compute) =>
-  (/** @type {any[]} */ ...args) => {
-    if (typeof args.at(-1) !== "function") return compute(...args);
-    const callback = args.pop();
-    setImmediate(callback, null, compute(...args));
-  };
+/** @param {number} low @param {number} high */
+const between = (low, high) => low + Math.floor(random() * (high - low));
+
+/** Calls the synchronous form of a function, and passes its result to any callback.
+ * @param {any[]} args @param {number} position that of the callback
+ * @param {(...args: any[]) => unknown} compute @param {null} [noError] */
+function withCallback(args, position, compute, noError) {
+  if (typeof args[position] !== "function") return compute(...args);
+  setImmediate(args[position], noError, compute(...args.slice(0, position)));
+}
 
 function install() {
-  Object.assign(crypto, {
-    randomBytes: withCallback((/** @type {number} */ size) => Buffer.from(take(size))),
-    randomFill: withCallback(fill),
-    randomFillSync: fill,
-    randomInt: withCallback(randomInt),
-    randomUUID,
+  replaceResult(crypto, "randomFillSync", (_real, target, ...range) => fill(target, ...range));
+  replaceResult(crypto, "randomUUID", randomUUID);
+  replaceResult(crypto, "randomUUIDv7", randomUUIDv7);
+
+  hook(crypto, "randomBytes", (real, ...args) => {
+    return withCallback(args, 1, (...rest) => fill(real(...rest)), null);
   });
-  // `crypto.getRandomValues` cannot be replaced, but it calls this object.
-  Object.assign(crypto.webcrypto, {
-    getRandomValues: (/** @type {any} */ it) => fill(it),
-    randomUUID,
+  for (const alias of ["prng", "pseudoRandomBytes", "rng"]) {
+    if (alias in crypto) replace(crypto, alias, crypto.randomBytes);
+  }
+  hook(crypto, "randomInt", (real, ...args) => {
+    const hasMinimum = args[1] !== undefined && typeof args[1] !== "function";
+    return withCallback(args, hasMinimum ? 2 : 1, (...rest) => {
+      real(...rest);
+      return hasMinimum ? between(args[0], args[1]) : between(0, args[0]);
+    });
   });
-  Object.assign(os, { availableParallelism: () => CPU_COUNT });
+
+  const { randomFillSync } = crypto;
+  hook(crypto, "randomFill", (real, ...args) => {
+    const position = [1, 2, 3].find((index) => typeof args[index] === "function");
+    // Unlike the synchronous form, this one has no default for the offset.
+    if (position === undefined || args[1] === undefined) return real(...args);
+    return withCallback(args, position, randomFillSync, null);
+  });
+
+  // `crypto.getRandomValues` cannot be replaced, but it calls this class.
+  const webCrypto = Object.getPrototypeOf(crypto.webcrypto);
+  replaceResult(webCrypto, "getRandomValues", (filled) => fill(filled));
+  replaceResult(webCrypto, "randomUUID", randomUUID);
 }
 
 /** @param {string} material */
@@ -84,7 +106,7 @@ function begin(realm) {
   rekey(String(settings.seed));
   realm.Math.random = random;
   // No real process has this id, so no signal can go astray.
-  Object.defineProperty(process, "pid", { value: randomInt(2 ** 23, 2 ** 24) });
+  Object.defineProperty(process, "pid", { value: between(2 ** 23, 2 ** 24) });
 }
 
 module.exports = { begin, install, mixSeed };

@@ -25,7 +25,8 @@ function choose() {
   return ((z ^ (z >>> 15)) >>> 0) / 2 ** 32;
 }
 
-/** @typedef {{due: number, hasRef(): boolean, fire(): void}} Timer */
+/** `discard` runs if a launcher stops the program first.
+ * @typedef {{due: number, hasRef(): boolean, fire(): void, discard?(): void}} Timer */
 
 const clock = { now: 0, wallOffset: 0, hasReadWallClock: false };
 const stdin = {
@@ -63,6 +64,9 @@ function dropCanceled() {
 /** @param {Timer} timer */
 const cancel = (timer) => void pending.delete(timer);
 
+/** @param {Timer} timer */
+const isPending = (timer) => pending.has(timer);
+
 const hasReferencedTimer = () => [...pending.keys()].some((timer) => timer.hasRef());
 
 function nextTimer() {
@@ -75,7 +79,7 @@ function nextTimer() {
  * @param {number} wake */
 function awaitLine(wake) {
   spinningTurns = spins > SPINS_MAX ? spinningTurns + 1 : 0;
-  if (spinningTurns > SPINNING_TURNS_MAX) channel.reportEscape("it polls in a busy loop");
+  if (spinningTurns > SPINNING_TURNS_MAX) reportEscape("polls in a busy loop");
   const line = channel.endTurn(wake < Infinity ? Math.ceil(wake) : -1);
   if (!line) return false;
   [clock.now, clock.wallOffset, spins] = [Math.max(clock.now, line.monotonic), line.wallOffset, 0];
@@ -148,6 +152,7 @@ function reseed([seed, stallOneIn, stallMaxMs]) {
 function reset([startTime, wallOffset, ...policy]) {
   reseed(policy);
   [spins, spinningTurns, queue.length] = [0, 0, 0];
+  for (const timer of pending.keys()) timer.discard?.();
   pending.clear();
   // Nodes that seed a generator with the time must not all get the same numbers.
   Object.assign(clock, { now: startTime + choose() * 20, wallOffset });
@@ -157,6 +162,11 @@ function reset([startTime, wallOffset, ...policy]) {
 /** Sets the function that runs when a launcher's program has stopped. @param {() => void} handler */
 function onStop(handler) {
   handleStop = handler;
+}
+
+/** @param {string} reason such as "starts a subprocess" @returns {never} */
+function reportEscape(reason) {
+  return channel.reportEscape(reason);
 }
 
 /** Replaces the nodes' channel with that of a server. @param {typeof channel} replacement */
@@ -174,8 +184,10 @@ module.exports = {
   endTurn,
   hasReferencedTimer,
   install,
+  isPending,
   nextTimer,
   onStop,
+  reportEscape,
   reseed,
   reset,
   settings,

@@ -4,6 +4,7 @@
 const fs = require("node:fs");
 const { Readable, Writable } = require("node:stream");
 
+const { binding, hook } = require("../patches.cjs");
 const channel = require("./channel.cjs");
 const scheduler = require("./scheduler.cjs");
 
@@ -22,26 +23,42 @@ function writable(fd, output) {
   return Object.assign(stream, { fd });
 }
 
-/** @param {Buffer} buffer @param {any} offset or an object with the options
- * @param {number} [length] */
-function readStdin(buffer, offset, length) {
-  if (typeof offset === "object") ({ offset, length } = offset ?? {});
+/** @param {ArrayBufferView} view @param {number} [offset] @param {number} [length] */
+function bytesOf(view, offset, length) {
+  const bytes = Buffer.from(view.buffer, view.byteOffset, view.byteLength).subarray(offset ?? 0);
+  return bytes.subarray(0, length ?? undefined);
+}
+
+/** @param {Buffer} target */
+function readStdin(target) {
   while (leftover.length === 0) {
     if (!stdin.unread) scheduler.endTurn(Infinity);
     [leftover, stdin.unread] = [Buffer.from(stdin.unread), ""];
   }
-  const count = leftover.copy(buffer, offset ?? 0, 0, length ?? leftover.length);
+  const count = leftover.copy(target);
   leftover = leftover.subarray(count);
   return count;
 }
 
-/** @param {any} data @param {any} [offset] @param {any} [length] */
-function writeStdout(data, offset, length) {
-  const isPart = typeof data !== "string" && typeof offset === "number";
-  const end = typeof length === "number" ? offset + length : undefined;
-  const bytes = Buffer.from(isPart ? data.subarray(offset, end) : data);
-  channel.write(bytes);
+/** @param {Buffer} bytes */
+function writeStdout(bytes) {
+  channel.write(Buffer.from(bytes));
   return bytes.length;
+}
+
+/** Diverts the synchronous calls of a native function on a standard stream. Node.js has checked
+ * their arguments by then.
+ * @param {string} name @param {number} descriptor @param {(...args: any[]) => number} transfer */
+function divert(name, descriptor, transfer) {
+  const native = binding("fs");
+  /** @param {unknown} argument */
+  const isRequest = (argument) =>
+    argument === native.kUsePromises || argument instanceof native.FSReqCallback;
+
+  hook(native, name, (real, fd, ...args) => {
+    const isDiverted = fd === descriptor && !channel.isTransferring() && !args.some(isRequest);
+    return isDiverted ? transfer(...args) : real(fd, ...args);
+  });
 }
 
 function begin() {
@@ -60,22 +77,20 @@ function install() {
   for (const [name, value] of Object.entries(streams)) {
     Object.defineProperty(process, name, { value });
   }
-  /** @type {Record<string, Function>} */
-  const real = Object.assign(Object.create(null), {
-    readSync: fs.readSync,
-    writeSync: fs.writeSync,
-    createReadStream: fs.createReadStream,
+
+  divert("read", 0, (view, offset, length) => readStdin(bytesOf(view, offset, length)));
+  divert("writeBuffer", 1, (view, offset, length) => writeStdout(bytesOf(view, offset, length)));
+  divert("writeBuffers", 1, (/** @type {ArrayBufferView[]} */ views) => {
+    return writeStdout(Buffer.concat(views.map((view) => bytesOf(view))));
   });
-  /** @type {Record<string, (first: any, ...rest: [any, any, any]) => unknown>} */
-  const replacements = {
-    readSync: (fd, ...rest) => (fd === 0 ? readStdin(...rest) : real.readSync(fd, ...rest)),
-    writeSync: (fd, ...rest) => (fd === 1 ? writeStdout(...rest) : real.writeSync(fd, ...rest)),
-    createReadStream: (path, options) =>
-      path === "/dev/stdin" || options?.fd === 0
-        ? process.stdin
-        : real.createReadStream(path, options),
-  };
-  Object.assign(fs, replacements);
+  divert("writeString", 1, (text, _position, encoding) => {
+    return writeStdout(Buffer.from(text, Buffer.isEncoding(encoding) ? encoding : "utf8"));
+  });
+  divert("writeFileUtf8", 1, (text) => writeStdout(Buffer.from(text)));
+  hook(fs, "createReadStream", (real, ...args) => {
+    const [path, options] = args;
+    return path === "/dev/stdin" || options?.fd === 0 ? process.stdin : real(...args);
+  });
 }
 
 module.exports = { begin, install, writable };

@@ -7,6 +7,14 @@ import { promisify } from "node:util";
 
 async function write() {
   fs.appendFileSync("0-string", "abc");
+  fs.appendFileSync("3-flushed-string", "abc", { flush: true });
+  // Node.js ignores `flush` for a string with this encoding, and for a handle.
+  fs.appendFileSync("0-flushed-utf8", "abc", { encoding: "utf8", flush: true });
+  fs.appendFileSync("3-flushed-buffer", Buffer.from("abc"), { flush: true });
+  const unsynced = await open("0-flushed-handle", "w");
+  await appendFile(unsynced, "abc", { flush: true });
+  await unsynced.close();
+  fs.copyFileSync("3-flushed-buffer", "0-copy");
   fs.appendFileSync("3-flag", "abc", { flag: "as" });
   const fd = fs.openSync("3-appended", "a");
   fs.writeSync(fd, "abc");
