@@ -11,6 +11,14 @@ FOLDER = os.path.dirname(os.path.abspath(__file__))
 PARTS = os.environ.get("SQUALL_PARTS", "").split()
 OLDEST_VERSION = (3, 9)
 EXIT_UNAVAILABLE = 69
+# The feature in `versions.txt` to which each part belongs.
+FEATURES = {
+    "shim": "shim",
+    "service": "server-shim",
+    "file-hooks": "hooks",
+    "course-hooks": "hooks",
+    "recorder": "recorder",
+}
 
 
 def load(name, caches_bytecode=False):
@@ -81,26 +89,60 @@ def install():
         load("squall_recorder", caches_bytecode=True).install()
 
 
-def refuse_version():
-    # type: () -> None
-    """Reports an old Python. For a shim that is an escape, so squall stops the program."""
-    found = ".".join(map(str, sys.version_info[:3]))
-    oldest = ".".join(map(str, OLDEST_VERSION))
-    reason = "runs on Python " + found + ", but squall needs Python " + oldest + " or later"
-    reason += " (install it from https://www.python.org)"
+def to_json(text):
+    # type: (str) -> str
+    return str(__import__("json").dumps(text))
 
+
+def refuse(reason):
+    # type: (str) -> None
+    """Stops the program. For a shim that is an escape, so squall can use another clock."""
     if "shim" in PARTS:
-        body = '{"type":"turn","read":0,"wake":-1,"own":"it ' + reason + '"}'
+        body = '{"type":"turn","read":0,"wake":-1,"own":' + to_json("it " + reason) + "}"
         os.write(1, ('{"src":"","dest":"timer","body":' + body + "}\n").encode())
-        return
-    if "service" in PARTS:
-        os.write(0, (str(len(reason)) + " escape\n" + reason).encode())
+        while os.read(0, 1):
+            pass
+    elif "service" in PARTS:
+        os.write(0, (str(len(reason.encode())) + " escape\n" + reason).encode())
         os.read(0, 1)
     os.write(2, ("squall: this program " + reason + "\n").encode())
     os._exit(EXIT_UNAVAILABLE)
 
 
-if sys.version_info < OLDEST_VERSION:
-    refuse_version()
-else:
-    install()
+def leave_out(part, reason):
+    # type: (str, str) -> None
+    """Runs the program without a part that only observes it."""
+    PARTS.remove(part)
+    if part == "recorder" and "service" not in PARTS:
+        body = '{"type":"recording","events":[["stop",' + to_json("it " + reason) + "]]}"
+        os.write(1, ('{"src":"","dest":"timer","body":' + body + "}\n").encode())
+    else:
+        os.write(2, ("squall: this program " + reason + "\n").encode())
+
+
+def check_version():
+    # type: () -> None
+    """Refuses an old Python, and tests one that is newer than those that squall knows."""
+    runs = "runs on Python " + sys.version.split()[0]
+    if sys.version_info < OLDEST_VERSION:
+        needed = ", but squall needs Python " + ".".join(map(str, OLDEST_VERSION)) + " or later"
+        refuse(runs + needed + " (install it from https://www.python.org)")
+    if "SQUALL_SELF_TEST" not in os.environ:
+        return
+
+    newest, _, squall = os.environ["SQUALL_SELF_TEST"].split(" ", 2)
+    if divmod(sys.hexversion >> 16, 256) <= tuple(map(int, newest.split("."))):
+        return
+    for part in [part for part in PARTS if part in FEATURES]:
+        failure = load("squall_self_test").find_failure(FEATURES[part], squall)
+        reason = (
+            runs + ", on which squall's " + FEATURES[part] + " failed its self-test: " + failure
+        )
+        if failure and part in ("shim", "service"):
+            refuse(reason)
+        elif failure:
+            leave_out(part, reason)
+
+
+check_version()
+install()

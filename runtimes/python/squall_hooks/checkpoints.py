@@ -23,9 +23,14 @@ if TYPE_CHECKING:
 
 COPIES_MAX = 32  # in one step
 MARK = b'{"src":"","dest":"timer","body":{"type":"checkpoint"}}\n'
+# As the first of a call's arguments.
+STANDARD_STREAMS = ((0,), (1,), (2,))
 HAS_MARKS = "SQUALL_CHECKPOINT_MARKS" in os.environ
-OPERATIONS = ("open", "rename", "replace", "remove", "unlink", "link", "mkdir", "rmdir", "truncate")
-DESCRIPTOR_OPERATIONS = ("write", "writev", "pwrite", "ftruncate")
+OPERATIONS = (
+    *("open", "rename", "replace", "remove", "unlink", "link", "symlink", "mkdir", "rmdir"),
+    *("truncate", "copy_file_range", "sendfile", "splice"),
+)
+DESCRIPTOR_OPERATIONS = ("write", "writev", "pwrite", "pwritev", "ftruncate", "posix_fallocate")
 
 
 def copy_tree(source: str, target: str) -> None:
@@ -52,19 +57,22 @@ def mark(data: str) -> None:
 def checkpoint(copies_max: int = COPIES_MAX) -> None:
     data = os.environ.get("SQUALL_DATA", "")
     copies = data + ".checkpoints"
-    if posix.access(copies, os.F_OK) and (count := len(posix.listdir(copies))) < copies_max:
-        # A shim switches threads from its profile function, and another thread might write.
-        profile = sys.getprofile()
-        sys.setprofile(None)
-        try:
+    if not posix.access(copies, os.F_OK):
+        return
+
+    # A shim switches threads from its profile function, and another one might write.
+    profile = sys.getprofile()
+    sys.setprofile(None)
+    try:
+        if (count := len(posix.listdir(copies))) < copies_max:
             copy_tree(data, copies + "/partial")
             posix.rename(copies + "/partial", f"{copies}/{count}")
             if HAS_MARKS:
                 mark(data)
-        except OSError:
-            pass  # squall ignores the incomplete copy, and the later ones
-        finally:
-            sys.setprofile(profile)
+    except OSError:
+        pass  # the step has ended, or else squall ignores the incomplete copy and the later ones
+    finally:
+        sys.setprofile(profile)
 
 
 def call(function: Callable, *args: Any, **kwargs: Any) -> Any:
@@ -72,16 +80,17 @@ def call(function: Callable, *args: Any, **kwargs: Any) -> Any:
     return function(*args, **kwargs)
 
 
-def call_on_descriptor(function: Callable, descriptor: int, *args: Any) -> Any:
-    if descriptor > 2:
+def call_on_descriptor(function: Callable, *args: Any, **kwargs: Any) -> Any:
+    if args[:1] not in STANDARD_STREAMS:
         checkpoint()
-    return function(descriptor, *args)
+    return function(*args, **kwargs)
 
 
-def call_open(function: Callable, file: Any, mode: str = "r", *args: Any, **kwargs: Any) -> Any:
+def call_open(function: Callable, *args: Any, **kwargs: Any) -> Any:
+    mode = args[1] if args[1:] else {"mode": "r", **kwargs}["mode"]
     if mode in ("r", "rb", "rt"):
-        return function(file, mode, *args, **kwargs)
-    opened = call(function, file, mode, *args, **kwargs)
+        return function(*args, **kwargs)
+    opened = call(function, *args, **kwargs)
     buffered = getattr(opened, "buffer", opened)
     raw = getattr(buffered, "raw", buffered)
     if isinstance(raw, io.FileIO):

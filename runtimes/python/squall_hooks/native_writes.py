@@ -44,10 +44,10 @@ def write_stream(function: Callable, data: Any) -> int:
     return count
 
 
-def write_descriptor(function: Callable, descriptor: int, data: Any) -> int:
-    if descriptor != 1:
-        return function(descriptor, data)
-    return write_stream(Builtin(function, descriptor), data)
+def write_descriptor(function: Callable, *args: Any, **kwargs: Any) -> int:
+    if args[:1] != (1,) or not args[1:] or args[2:] or kwargs:
+        return function(*args, **kwargs)
+    return write_stream(Builtin(function, 1), args[1])
 
 
 def without_switches(function: Callable) -> Callable:

@@ -23,6 +23,7 @@ NATIVE_MODULES = ("_sqlite3", "_dbm", "_gdbm", "mmap", "ctypes")
 SPAWN_EVENTS = ("subprocess.Popen", "os.system", "os.posix_spawn")
 # The commands of macOS: F_FULLFSYNC and F_BARRIERFSYNC.
 SYNC_COMMANDS = (51, 85) if sys.platform == "darwin" else ()
+DURABLE_WRITE_FLAGS = getattr(os, "RWF_DSYNC", 0) | getattr(os, "RWF_SYNC", 0)
 
 _log = -1
 _has_native_import = False
@@ -32,7 +33,10 @@ _before_sync: Callable[[], None] | None = None
 
 def record(kind: str, file: Any) -> None:
     global _has_files
-    status = posix.stat(file.fileno() if hasattr(file, "fileno") else file)
+    try:
+        status = posix.stat(file.fileno() if hasattr(file, "fileno") else file)
+    except (OSError, OverflowError, TypeError, ValueError):
+        return  # the program's own call reports a bad argument
     if stat.S_ISREG(status.st_mode) or stat.S_ISDIR(status.st_mode):
         _has_files = True
         if _before_sync and kind == "sync":
@@ -92,10 +96,18 @@ def open_file(function: Callable, *args: Any, **kwargs: Any) -> Any:
     return file
 
 
-def truncate_file(function: Callable, path: Any, *args: Any, **kwargs: Any) -> Any:
-    result = function(path, *args, **kwargs)
-    record("open", path)
+def truncate_file(function: Callable, *args: Any, **kwargs: Any) -> Any:
+    result = function(*args, **kwargs)
+    record("open", args[0] if args else kwargs["path"])
     return result
+
+
+def write_vector(function: Callable, *args: Any, **kwargs: Any) -> int:
+    """A flag can make one write durable. The log can only call the whole file durable."""
+    count = function(*args, **kwargs)
+    if args[3:] and args[3] & DURABLE_WRITE_FLAGS:
+        record("sync", args[0])
+    return count
 
 
 def watch_events(event: str, args: tuple[Any, ...]) -> None:
@@ -111,25 +123,29 @@ def watch_events(event: str, args: tuple[Any, ...]) -> None:
         posix.write(_log, b"untracked-all 0 0\n")
 
 
-def sync_file(function: Callable, fd: Any) -> None:
+def sync_file(function: Callable, *args: Any, **kwargs: Any) -> None:
     # Under a shim, the library does sync its own files, which says nothing about the program.
     caller = sys._getframe().f_back
     if caller and caller.f_code.co_name in ("fsync", "sync_folder"):
         caller = caller.f_back
     is_library = caller and caller.f_globals.get("__name__") == "squall"
-    record("library-sync" if is_library else "sync", fd)
-    function(fd)
+
+    # `record` would also accept a path, which the real function rejects.
+    for fd in kwargs.values() if kwargs else args:
+        if type(fd) is int or hasattr(fd, "fileno"):
+            record("library-sync" if is_library else "sync", fd)
+    function(*args, **kwargs)
 
 
-def sync_all(function: Callable) -> None:
+def sync_all(function: Callable, *args: Any, **kwargs: Any) -> None:
+    function(*args, **kwargs)
     posix.write(_log, b"untracked-all 0 0\n")
-    function()
 
 
-def control_file(function: Callable, file: Any, command: int, *args: Any) -> Any:
-    if command in SYNC_COMMANDS:
-        record("sync", file)
-    return function(file, command, *args)
+def control_file(function: Callable, *args: Any, **kwargs: Any) -> Any:
+    if args[1:] and args[1] in SYNC_COMMANDS:
+        record("sync", args[0])
+    return function(*args, **kwargs)
 
 
 def begin(log: str) -> None:
@@ -153,6 +169,7 @@ def install(log: str) -> None:
 
     hooks: dict[str, Callable] = {"open": open_file, "fsync": sync_file, "sync": sync_all}
     hooks.update(fdatasync=sync_file, truncate=truncate_file, ftruncate=truncate_file)
+    hooks["pwritev"] = write_vector
     wrap_file_functions(open_file, hooks)
     vars(fcntl)["fcntl"] = Builtin(control_file, fcntl.fcntl)
     sys.addaudithook(watch_events)

@@ -139,7 +139,8 @@ def _connect_shim(shim: Any) -> None:
 
     shim.threads._run = Hook(after, start_tracing, shim.threads._run)
     shim.channel.send = Hook(after, end_turn, shim.channel.send)
-    shim.streams.write = Hook(_write, shim.streams.write)
+    write = shim.streams.write
+    shim.streams.write = Hook(_write, lambda _descriptor, data: write(data), STDOUT)
     scheduler = shim.scheduler
     scheduler.choose_next = Hook(after, Hook(guarded, _leave_thread), scheduler.choose_next)
 

@@ -4,38 +4,62 @@ from __future__ import annotations
 
 import _socket
 import operator
-from _socket import AF_INET, AF_INET6, AF_UNSPEC, SOCK_DGRAM, SOCK_STREAM, gaierror
+from _socket import AF_INET, AF_INET6, AF_UNSPEC, gaierror
+
+from squall_shim.arguments import replace_result
 
 from . import channel
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
 if TYPE_CHECKING:
+    from collections.abc import Callable
     from typing import Any
 
 WILDCARDS = {AF_INET: "0.0.0.0", AF_INET6: "::"}
 LOOPBACKS = {AF_INET6: "::1", AF_INET: "127.0.0.1"}
-PROTOCOLS = {SOCK_STREAM: _socket.IPPROTO_TCP, SOCK_DGRAM: _socket.IPPROTO_UDP}
-PORT_MAX = 65_535
+LOOKUP_PARAMETERS = ("host", "port", "family", "type", "proto", "flags")
 # The value of `h_errno` for an address without a name.
 HOST_NOT_FOUND = 1
 
 _host_name = ""
+_real = dict(vars(_socket))
 
 
 def encode(family: int, address: Any) -> bytes:
     """Returns the arguments `IP PORT`, after a space."""
     if family not in WILDCARDS:
         channel.escape("uses a Unix socket with a path")
-    if not isinstance(address, tuple) or not 2 <= len(address) <= (2 if family == AF_INET else 4):
-        raise TypeError("the address must be a tuple (host, port)")
     host, port = _text(address[0]), operator.index(address[1])
-    if not 0 <= port <= PORT_MAX:
-        raise OverflowError("port must be 0-65535.")
-
     if host == "<broadcast>":
         host = "255.255.255.255"
     ip = _look_up(host, family)[1] if host else WILDCARDS[family]
     return b" %b %d" % (ip.encode(), port)
+
+
+def without_name(family: int, address: Any) -> Any:
+    """Returns an address that a real function can check without a lookup."""
+    if isinstance(address, tuple) and address and _is_name(address[0]):
+        return (WILDCARDS.get(family, ""), *address[1:])
+    return address
+
+
+def _is_name(host: Any) -> bool:
+    """Returns whether a real function would accept `host`, and look it up."""
+    try:
+        encoded = host.encode("idna") if isinstance(host, str) and not host.isascii() else host
+        return "\0" not in _text(encoded)
+    except (TypeError, UnicodeError):
+        return False
+
+
+def _checking_host(name: str, simulated: Callable) -> Callable:
+    """Lets the real function reject everything but one host, without a lookup."""
+
+    def call(*args: Any, **kwargs: Any) -> Any:
+        is_valid = len(args) == 1 and not kwargs and _is_name(args[0])
+        return simulated(*args) if is_valid else _real[name](*args, **kwargs)
+
+    return call
 
 
 def decode(values: list[bytes]) -> Any:
@@ -43,24 +67,23 @@ def decode(values: list[bytes]) -> Any:
     return _address(values[0].decode(), int(values[1])) if values else ""
 
 
-def getaddrinfo(
-    host: Any, port: Any, family: int = 0, type: int = 0, proto: int = 0, flags: int = 0
-) -> list[tuple]:
-    if host is not None:
-        found = [_look_up(_text(host), family, bool(flags & _socket.AI_NUMERICHOST))]
-    elif port is not None:
-        defaults = WILDCARDS if flags & _socket.AI_PASSIVE else LOOPBACKS
-        found = [entry for entry in defaults.items() if family in (AF_UNSPEC, entry[0])]
-    else:
-        raise _unknown_name()
+def getaddrinfo(*args: Any, **kwargs: Any) -> list[tuple]:
+    """Looks up the name, and lets the real function do the rest for the literal address."""
+    given = dict(zip(LOOKUP_PARAMETERS, args), **kwargs)
+    host, flags = given.get("host"), given.get("flags", 0)
+    if len(given) != len(args) + len(kwargs) or not hasattr(flags, "__index__"):
+        return _real["getaddrinfo"](*args, **kwargs)  # raises the error
 
-    name = _text(host) if host and flags & _socket.AI_CANONNAME else ""
-    return [
-        (found_family, kind, protocol, name, _address(ip, _port_number(port)))
-        for found_family, ip in found
-        for kind, protocol in PROTOCOLS.items()
-        if type in (0, kind) and proto in (0, protocol)
-    ]
+    # The real machine's addresses must not matter.
+    flags = operator.index(flags)
+    given["flags"] = flags & ~_socket.AI_ADDRCONFIG | _socket.AI_NUMERICHOST
+    if not _is_name(host):
+        return _real["getaddrinfo"](**given)
+
+    family = given["family"] if given.get("family") in (AF_INET, AF_INET6) else AF_UNSPEC
+    given["host"] = _look_up(_text(host), family, bool(flags & _socket.AI_NUMERICHOST))[1]
+    entries = _real["getaddrinfo"](**given)
+    return [(*entry[:3], entry[3] and _text(host), entry[4]) for entry in entries]
 
 
 def gethostbyname(host: str) -> str:
@@ -77,15 +100,20 @@ def gethostbyaddr(host: str) -> tuple[str, list[str], list[str]]:
     raise _socket.herror(HOST_NOT_FOUND, "Unknown host")
 
 
-def getnameinfo(address: tuple, flags: int) -> tuple[str, str]:
-    host = _look_up(address[0], AF_UNSPEC, is_numeric=True)[1]
+def getnameinfo(*args: Any, **kwargs: Any) -> tuple[str, str]:
+    if kwargs or len(args) != 2 or not hasattr(args[1], "__index__"):
+        return _real["getnameinfo"](*args, **kwargs)  # raises the error
+
+    address, flags = args[0], operator.index(args[1])
+    numeric = flags & ~_socket.NI_NAMEREQD | _socket.NI_NUMERICHOST
+    host, service = _real["getnameinfo"](address, numeric)
     if not flags & _socket.NI_NUMERICHOST:
         try:
             host = gethostbyaddr(host)[0]
         except _socket.herror:
             if flags & _socket.NI_NAMEREQD:
                 raise _unknown_name() from None
-    return host, str(address[1])
+    return host, service
 
 
 def _look_up(host: str, family: int, is_numeric: bool = False) -> tuple[int, str]:
@@ -111,24 +139,13 @@ def _resolve(host: str) -> str:
         raise _unknown_name() from None
 
 
-def _port_number(port: Any) -> int:
-    try:
-        return int(port or 0)
-    except ValueError:
-        pass
-    try:
-        return _socket.getservbyname(_text(port))
-    except OSError:
-        raise gaierror(_socket.EAI_SERVICE, "Servname not supported for ai_socktype") from None
-
-
 def _address(ip: str, port: int) -> tuple:
     return (ip, port, 0, 0) if ":" in ip else (ip, port)
 
 
 def _text(host: Any) -> str:
     if isinstance(host, (bytes, bytearray)):
-        return host.decode()
+        return host.decode(errors="replace")
     if not isinstance(host, str):
         raise TypeError(f"str, bytes or bytearray expected, not {type(host).__name__}")
     return host
@@ -141,11 +158,11 @@ def _unknown_name() -> OSError:
 def install(host_name: str) -> None:
     global _host_name
     _host_name = host_name
-    vars(_socket).update(
-        getaddrinfo=getaddrinfo,
-        gethostbyaddr=gethostbyaddr,
-        gethostbyname=gethostbyname,
-        gethostbyname_ex=lambda host: (host, [], [gethostbyname(host)]),
-        gethostname=lambda: host_name,
-        getnameinfo=getnameinfo,
-    )
+    lookups: dict[str, Callable] = {
+        "gethostbyaddr": gethostbyaddr,
+        "gethostbyname": gethostbyname,
+        "gethostbyname_ex": lambda host: (host, [], [gethostbyname(host)]),
+    }
+    vars(_socket).update({name: _checking_host(name, look) for name, look in lookups.items()})
+    vars(_socket).update(getaddrinfo=getaddrinfo, getnameinfo=getnameinfo)
+    replace_result(_socket, "gethostname", lambda _real: host_name)

@@ -12,6 +12,11 @@ from squall_shim.threads import RARITY
 from . import channel, threads
 from .channel import readable, waiters, writable
 
+TYPE_CHECKING = False  # importing `typing` would slow down every start
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
 FIRST_SOCKET = 1 << 20
 # The most bytes in one `send`, so that a large buffer is not copied whole for each partial write.
 SEND_BYTES_MAX = 1 << 20
@@ -23,6 +28,15 @@ non_blocking: set[int] = set()
 on_close: WeakSet = WeakSet()
 # The sockets that were closed while a thread was blocked on them. Linux closes them afterward.
 _closing: set[int] = set()
+
+
+def check_arguments(real: Callable, /, *args: Any, **kwargs: Any) -> None:
+    """Calls a real function on a descriptor that is not open. It checks its arguments first."""
+    try:
+        real(*args, **kwargs)
+    except OSError as error:
+        if error.errno != errno.EBADF:
+            raise
 
 
 def receive(number: int, limit: int, peeks: bool, timeout: float | None) -> tuple[list, bytes]:
@@ -96,6 +110,8 @@ def wait(number: int, deadline: float | None) -> None:
 
 
 def dup(number: int) -> int:
+    if number not in kinds:
+        raise channel.error(errno.EBADF)
     copy = int(channel.call(b"dup %d" % number)[0][0])
     kinds[copy] = kinds[number]
     set_blocking(copy, number not in non_blocking)

@@ -28,9 +28,13 @@ REASONS = {
     "os.posix_spawn": SUBPROCESS,
     "os.system": SUBPROCESS,
     "signal.pthread_kill": "sends a signal to a thread",
-    "socket.__new__": "opens a socket in native code",
     "sqlite3.connect": "uses SQLite",
 }
+# The functions of `os` that would write a file unseen, or create a real descriptor that can block.
+UNSUPPORTED_FUNCTIONS = (
+    *("copy_file_range", "splice", "mkfifo", "mknod", "closerange"),
+    *("eventfd", "openpty", "posix_openpt", "timerfd_create"),
+)
 # The values of `mmap.ACCESS_READ` and `mmap.ACCESS_COPY`.
 READ_ONLY_ACCESSES = (1, 3)
 
@@ -63,6 +67,11 @@ def _check_mapping(descriptor: int, _length: int, access: int, *_: object) -> No
         channel.escape("maps a file for writing")
 
 
+def _check_socket(socket: object, *_: object) -> None:
+    if not getattr(socket, "is_harmless", False):
+        channel.escape("opens a socket in native code")
+
+
 def _check_symbol(_library: object, name: object) -> None:
     if name in extensions.FUNCTIONS or name in extensions.CLOCKS:
         channel.escape(f"uses {name} through ctypes")
@@ -79,8 +88,14 @@ CHECKS: dict[str, Callable[..., None]] = {
     "import": _check_import,
     "mmap.__new__": _check_mapping,
     "open": _check_open,
+    "socket.__new__": _check_socket,
     "subprocess.Popen": _refuse_subprocess,
 }
+
+
+def _lack_pidfd_open(*_args: object, **_kwargs: object) -> int:
+    """Fails as on an old kernel. Every asyncio loop tries the call, and can do without it."""
+    raise OSError(errno.ENOSYS, os.strerror(errno.ENOSYS))
 
 
 def _audit(event: str, args: tuple) -> None:
@@ -94,8 +109,10 @@ def install() -> None:
     sys.addaudithook(_audit)
     refuse(_posixsubprocess, "fork_exec", SUBPROCESS)
     refuse(select, "kqueue", "waits with select.kqueue")
-    for name in ("copy_file_range", "eventfd", "mkfifo", "openpty", "splice", "timerfd_create"):
+    for name in UNSUPPORTED_FUNCTIONS:
         refuse(os, name, f"calls os.{name}")
+    if hasattr(os, "pidfd_open"):
+        vars(os)["pidfd_open"] = _lack_pidfd_open
     for module in (_signal, sys.modules.get("signal", _signal)):
         for name in ("alarm", "setitimer", "sigtimedwait", "sigwait", "sigwaitinfo"):
             refuse(module, name, f"calls signal.{name}")

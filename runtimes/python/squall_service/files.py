@@ -9,13 +9,13 @@ import posix
 import stat
 import sys
 from fcntl import fcntl as real_fcntl
+from posix import fsync as real_fsync
 
 from squall_shim import scheduler
 from squall_shim.builtin import Builtin
 from squall_shim.threads import RARITY
 
-from . import channel, threads
-from .descriptors import FIRST_SOCKET
+from . import channel, descriptors, threads
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
 if TYPE_CHECKING:
@@ -27,6 +27,7 @@ DURABLE_FLAGS = os.O_SYNC | os.O_DSYNC
 # The commands of macOS: F_FULLFSYNC and F_BARRIERFSYNC.
 SYNC_COMMANDS = (51, 85) if sys.platform == "darwin" else ()
 LAST_STANDARD_STREAM = 2
+OPEN_PARAMETERS = ("path", "flags", "mode", "dir_fd")
 # A program expects these to be pipes, which opening cannot truncate.
 LOGS = (b"/dev/stdout", b"/dev/stderr")
 # The number by which `sync` names every file.
@@ -70,10 +71,14 @@ class Target:
         return result
 
 
-def target(descriptor: int) -> Target | None:
+def target(descriptor: Any) -> Target | None:
+    """Returns `None` for an invalid descriptor too, which the real function then reports."""
+    try:
+        status = posix.fstat(descriptor)
+    except (OSError, OverflowError, TypeError):
+        return None
     if descriptor <= LAST_STANDARD_STREAM:
         return None
-    status = posix.fstat(descriptor)
     return Target(descriptor, status.st_ino) if stat.S_ISREG(status.st_mode) else None
 
 
@@ -99,62 +104,90 @@ def open_descriptor(path: Any, flags: int, mode: int = 0o777, *, dir_fd: int | N
     return descriptor
 
 
-def _change(function: Callable, path: Any, *args: Any, **kwargs: Any) -> None:
-    absolute = _absolute(path, kwargs.get("dir_fd"))
+def _open(function: Callable, *args: Any, **kwargs: Any) -> int:
+    given = _by_name(("path", "flags", "mode"), args, kwargs)
+    is_known = len(given) == len(args) + len(kwargs) and set(given) <= set(OPEN_PARAMETERS)
+    is_valid = is_known and isinstance(given.get("flags"), int)
+    if not is_valid or _locate(given.get("path"), given.get("dir_fd")) is None:
+        return function(*args, **kwargs)
+    return open_descriptor(**given)
+
+
+def _change(names: tuple[str, ...], function: Callable, *args: Any, **kwargs: Any) -> None:
+    """`names` are the leading parameters. The function changes the path in the last one."""
+    path = _by_name(names, args, kwargs).get(names[-1])
+    absolute = _locate(path, kwargs.get("dst_dir_fd", kwargs.get("dir_fd")))
+    if absolute is None:
+        return function(*args, **kwargs)
+
     _announce(absolute, path)
-    function(path, *args, **kwargs)
+    function(*args, **kwargs)
     channel.call(b"changed", absolute)
+    return None
 
 
-def _link(function: Callable, src: Any, dst: Any, *args: Any, **kwargs: Any) -> None:
-    absolute = _absolute(dst, kwargs.get("dst_dir_fd", kwargs.get("dir_fd")))
-    _announce(absolute, dst)
-    function(src, dst, *args, **kwargs)
-    channel.call(b"changed", absolute)
+def _rename(function: Callable, *args: Any, **kwargs: Any) -> None:
+    given = _by_name(("src", "dst"), args, kwargs)
+    old = _locate(given.get("src"), kwargs.get("src_dir_fd"))
+    new = _locate(given.get("dst"), kwargs.get("dst_dir_fd"))
+    if old is None or new is None:
+        return function(*args, **kwargs)
 
-
-def _rename(function: Callable, src: Any, dst: Any, **kwargs: Any) -> None:
-    old = _absolute(src, kwargs.get("src_dir_fd"))
-    new = _absolute(dst, kwargs.get("dst_dir_fd"))
-    _announce(old, src)
-    _announce(new, dst)
-    function(src, dst, **kwargs)
+    _announce(old, given["src"])
+    _announce(new, given["dst"])
+    function(*args, **kwargs)
     channel.call(b"renamed", old + b"\0" + new)
+    return None
 
 
-def _truncate(function: Callable, path: Any, length: int) -> None:
-    if isinstance(path, int):
-        _resize(function, path, length)
+def _truncate(function: Callable, *args: Any, **kwargs: Any) -> None:
+    path = _by_name(("path",), args, kwargs).get("path")
+    if file := target(path):
+        file.resize(lambda: function(*args, **kwargs))
     else:
-        _change(function, path, length)
+        _change(("path",), function, *args, **kwargs)
         _stamp(path)
 
 
-def _resize(function: Callable, descriptor: int, *args: int) -> None:
-    if file := target(descriptor):
-        file.resize(function, descriptor, *args)
+def _resize(function: Callable, *args: Any, **kwargs: Any) -> None:
+    if args and not kwargs and (file := target(args[0])):
+        file.resize(function, *args)
     else:
-        function(descriptor, *args)
+        function(*args, **kwargs)
 
 
-def _write(function: Callable, descriptor: int, data: Any) -> int:
-    file = target(descriptor)
-    return file.write(function, descriptor, data) if file else function(descriptor, data)
+def _write(function: Callable, *args: Any, **kwargs: Any) -> int:
+    if args and not kwargs and (file := target(args[0])):
+        return file.write(function, *args)
+    return function(*args, **kwargs)
 
 
-def _write_at(function: Callable, descriptor: int, data: Any, offset: int, flags: int = 0) -> int:
-    if flags:
+def _write_at(function: Callable, *args: Any, **kwargs: Any) -> int:
+    if len(args) == 4 and isinstance(args[3], int) and args[3] and function.__name__ == "pwritev":
         channel.escape("calls os.pwritev with flags")
-    if file := target(descriptor):
-        return file.write(function, descriptor, data, offset, offset=offset)
-    return function(descriptor, data, offset)
+    if len(args) > 2 and not kwargs and (file := target(args[0])):
+        return file.write(function, *args, offset=args[2])
+    return function(*args, **kwargs)
 
 
-def _sync_file(fd: Any) -> None:
-    descriptor = fd if isinstance(fd, int) else fd.fileno()
-    if descriptor >= FIRST_SOCKET:
+def _sync_file(function: Callable, *args: Any, **kwargs: Any) -> None:
+    given = _by_name(("fd",), args, kwargs)
+    file = given.get("fd") if len(args) + len(kwargs) == 1 else None
+    descriptor = file.fileno() if hasattr(file, "fileno") else file  # type: ignore[union-attr]
+    if isinstance(descriptor, int) and descriptor in descriptors.kinds:
         raise channel.error(errno.EINVAL)
-    _sync(posix.fstat(descriptor).st_ino)
+
+    try:
+        status = posix.fstat(descriptor)  # type: ignore[arg-type]
+    except (OSError, OverflowError, TypeError):
+        return function(*args, **kwargs)  # raises the error
+    return _sync(status.st_ino)
+
+
+def _sync_all(function: Callable, *args: Any, **kwargs: Any) -> None:
+    if args or kwargs:
+        function(*args, **kwargs)  # raises the error
+    _sync(ALL_FILES)
 
 
 @threads.unprofiled
@@ -167,29 +200,29 @@ def _sync(inode: int) -> None:
         is_repeated = True
 
 
-def _control(fd: Any, command: int, *args: Any) -> Any:
-    if command in SYNC_COMMANDS:
-        _sync_file(fd)
+def _control(*args: Any, **kwargs: Any) -> Any:
+    if len(args) > 1 and args[1] in SYNC_COMMANDS:
+        _sync_file(real_fsync, args[0])
         return 0
-    return real_fcntl(fd, command, *args)
+    return real_fcntl(*args, **kwargs)
 
 
-def _lock(function: Callable, fd: Any, operation: int, *args: Any) -> None:
+def _lock(function: Callable, *args: Any, **kwargs: Any) -> None:
     """Waiting for a real lock would block the thread that holds it, too."""
+    if kwargs or len(args) != 2 or args[1] not in (fcntl.LOCK_SH, fcntl.LOCK_EX):
+        return function(*args, **kwargs)
     while True:
         try:
-            return function(fd, operation | fcntl.LOCK_NB * (operation != fcntl.LOCK_UN), *args)
+            return function(args[0], args[1] | fcntl.LOCK_NB)
         except BlockingIOError:
-            if operation & fcntl.LOCK_NB:
-                raise
-        scheduler.suspend(0.001)
+            scheduler.suspend(0.001)
 
 
 class _Entries:
     """The result of `os.scandir`, in an order that does not depend on the file system."""
 
-    def __init__(self, path: Any = None) -> None:
-        with posix.scandir(path) as entries:
+    def __init__(self, entries: Any) -> None:
+        with entries:
             self._rest = iter(sorted(entries, key=lambda entry: entry.name))
 
     def __iter__(self) -> Any:
@@ -205,12 +238,32 @@ class _Entries:
     __exit__ = close
 
 
+def _in_order(order: Callable, function: Callable, *args: Any, **kwargs: Any) -> Any:
+    return order(function(*args, **kwargs))
+
+
 def _announce(absolute: bytes, path: Any) -> None:
     try:
         channel.call(b"change", absolute)
     except OSError as error:
         error.filename = os.fspath(path)
         raise
+
+
+def _by_name(names: tuple[str, ...], args: tuple, kwargs: dict[str, Any]) -> dict[str, Any]:
+    return {**dict(zip(names, args)), **kwargs}
+
+
+def _locate(path: Any, dir_fd: Any) -> bytes | None:
+    """Returns `None` for arguments that the real function rejects."""
+    try:
+        encoded = os.fsencode(path)
+        is_below_descriptor = dir_fd is not None and not encoded.startswith(b"/")
+        if is_below_descriptor and not stat.S_ISDIR(posix.fstat(dir_fd).st_mode):
+            return None
+    except (OSError, OverflowError, TypeError, ValueError):
+        return None
+    return _absolute(encoded, dir_fd) if encoded and b"\0" not in encoded else None
 
 
 def _absolute(path: Any, dir_fd: int | None) -> bytes:
@@ -243,24 +296,26 @@ def replace(name: str, replacement: Callable) -> None:
 
 def install() -> None:
     hooks: dict[Callable, tuple[str, ...]] = {
-        _change: ("mkdir", "remove", "rmdir", "unlink"),
-        _link: ("link", "symlink"),
+        _open: ("open",),
+        Builtin(_change, ("path",)): ("mkdir", "remove", "rmdir", "unlink"),
+        Builtin(_change, ("src", "dst")): ("link", "symlink"),
         _rename: ("rename", "replace"),
         _truncate: ("truncate",),
         _resize: ("ftruncate", "posix_fallocate"),
         _write: ("write", "writev"),
         _write_at: ("pwrite", "pwritev"),
+        _sync_file: ("fsync", "fdatasync"),
+        _sync_all: ("sync",),
     }
     for hook, names in hooks.items():
         for name in names:
             if hasattr(os, name):
                 replace(name, Builtin(hook, getattr(os, name)))
 
-    replace("open", Builtin(open_descriptor))
-    replace("listdir", Builtin(lambda path=None: sorted(posix.listdir(path))))
-    replace("scandir", Builtin(_Entries))
-    for module in (os, posix):
-        vars(module).update(fsync=Builtin(_sync_file), sync=Builtin(_sync, ALL_FILES))
-        if hasattr(module, "fdatasync"):
-            vars(module)["fdatasync"] = Builtin(_sync_file)
+    for name, order in (("listdir", sorted), ("scandir", _Entries)):
+        replace(name, Builtin(_in_order, order, getattr(os, name)))
+    # An unreported sync would cause a false alarm.
+    for name in ("fsync", "fdatasync", "sync"):
+        if hasattr(os, name):
+            vars(posix)[name] = getattr(os, name)
     vars(fcntl).update(fcntl=Builtin(_control), flock=Builtin(_lock, fcntl.flock))

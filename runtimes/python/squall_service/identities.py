@@ -7,14 +7,12 @@ kept outside the objects, whose attributes a program may list or serialize.
 from __future__ import annotations
 
 import builtins
-import gc
 import itertools
-import sys
 import threading
 from _weakref import ref
 
 from squall_shim import threads
-from squall_shim.builtin import Builtin
+from squall_shim.builtin import Builtin, replace_method
 
 # No object has an odd address, so these differ from every real `id`.
 _next_numbers = itertools.count(1, 2)
@@ -57,20 +55,19 @@ def _forget(reference: _Reference) -> None:
     del _numbers[reference.address], _owners[reference.address]
 
 
-def _id(value: object) -> int:
+def _id(*args: object, **kwargs: object) -> int:
     """Built-in values, such as lists, keep their addresses, since their end cannot be observed."""
-    kind = type(value)
+    address = real_id(*args, **kwargs)
+    kind = type(args[0])
     if kind.__weakrefoffset__ and not issubclass(kind, type):
-        return _number(value)
-    return real_id(value)
+        return _number(args[0])
+    return address
 
 
 def install() -> None:
     # A class that is defined from now on inherits this method, unless it has a better one. Setting
     # it on each class would hide the hashes of dataclasses, and of later base classes.
-    (methods,) = gc.get_referents(object.__dict__)
-    methods["__hash__"] = _number
-    (getattr(sys, "_clear_internal_caches", None) or sys._clear_type_cache)()
+    replace_method(object, "__hash__", _number)
 
     for existing in (threading.Condition, threading.Event, threading.Semaphore, threads.Lock):
         existing.__hash__ = _number  # type: ignore[assignment, method-assign]

@@ -8,6 +8,7 @@ import sys
 import types
 
 from squall_shim import randomness
+from squall_shim.arguments import replace_result
 
 from . import escapes, identities
 
@@ -70,7 +71,7 @@ def _adapt_ssl(module: Any) -> None:
     # OpenSSL has its own clock and random numbers, even when it works in memory.
     for name in ("wrap_bio", "wrap_socket"):
         escapes.refuse(module.SSLContext, name, "uses TLS")
-    module.RAND_bytes = randomness.urandom
+    replace_result(module, "RAND_bytes", randomness.redraw)
 
     # No certificate is ever verified, and aiohttp loads the system's on import.
     module.SSLContext.set_default_verify_paths = lambda _context: None

@@ -9,6 +9,7 @@ import os
 import posix
 import stat
 
+from squall_shim.arguments import replace_result
 from squall_shim.builtin import Builtin
 
 from . import channel, descriptors, files
@@ -39,11 +40,9 @@ class Stream(io.RawIOBase):
 
     def readinto(self, buffer: Any) -> int | None:
         try:
-            data = _read(self.name, len(buffer))
+            return _read_into(self.name, buffer)
         except BlockingIOError:
             return None
-        buffer[: len(data)] = data
-        return len(data)
 
     def write(self, data: Any) -> int | None:
         try:
@@ -66,18 +65,43 @@ def _read(number: int, size: int) -> bytes:
     return descriptors.receive(number, size, False, _timeout(number))[1] if size else b""
 
 
+def _read_into(number: int, buffer: Any) -> int:
+    return _read_vector(number, [buffer])
+
+
+def _read_vector(number: int, buffers: Any) -> int:
+    views = [memoryview(buffer).cast("B") for buffer in buffers]
+    data = _read(number, sum(map(len, views)))
+    rest = memoryview(data)
+    for view in views:
+        with view:
+            view[: len(rest)] = rest[: len(view)]
+            rest = rest[len(view) :]
+    return len(data)
+
+
 def _timeout(number: int) -> float | None:
     return 0 if number in non_blocking else None
 
 
-def _pipe(flags: int = 0) -> tuple[int, int]:
+def _pipe(real_ends: tuple[int, int], *_flags: int) -> tuple[int, int]:
     ends = descriptors.pair()
-    for end in ends:
-        descriptors.set_blocking(end, not flags & os.O_NONBLOCK)
+    for end, real_end in zip(ends, real_ends):
+        descriptors.set_blocking(end, posix.get_blocking(real_end))
+        posix.close(real_end)
     return ends
 
 
-def _send_file(out_fd: int, in_fd: int, offset: int | None, count: int) -> int:
+def _send_file(real: Callable, *args: Any, **kwargs: Any) -> int:
+    given = dict(zip(("out_fd", "in_fd", "offset", "count"), args), **kwargs)
+    is_descriptor = isinstance(given.get("out_fd"), int) and 0 <= given["out_fd"] < 1 << 31
+    if not is_descriptor or len(given) != len(args) + len(kwargs):
+        return real(*args, **kwargs)  # raises the error
+    descriptors.check_arguments(real, **{**given, "out_fd": -1})
+    return _copy(**given)
+
+
+def _copy(out_fd: int, in_fd: int, offset: int | None, count: int) -> int:
     """Copies through `os.write`, which handles both sockets and files."""
     start = posix.lseek(in_fd, 0, os.SEEK_CUR) if offset is None else offset
     data = posix.pread(in_fd, min(count, descriptors.SEND_BYTES_MAX), start)
@@ -107,11 +131,23 @@ def _refusal(name: str) -> Callable:
     return lambda *_args, **_kwargs: channel.escape(f"calls {name} on a socket or a pipe")
 
 
-def _dispatch(for_socket: Callable, for_file: Callable, fd: Any, *args: Any, **kwargs: Any) -> Any:
-    number = fd.fileno() if hasattr(fd, "fileno") else fd
-    if isinstance(number, int) and number >= FIRST_SOCKET:
-        return for_socket(number, *args, **kwargs)
-    return for_file(fd, *args, **kwargs)
+def dispatch(for_socket: Callable, for_file: Callable, *args: Any, **kwargs: Any) -> Any:
+    if not args and "fd" in kwargs and for_socket in (descriptors.close, _status):
+        args = (kwargs.pop("fd"),)
+    number = args[0] if args else None
+    if for_socket in ACCEPT_OBJECTS and hasattr(number, "fileno"):
+        number = number.fileno()  # type: ignore[union-attr]
+    if type(number) is not int or not FIRST_SOCKET <= number < 1 << 31:
+        return for_file(*args, **kwargs)
+
+    # No real descriptor has a socket's number.
+    descriptors.check_arguments(for_file, *args, **kwargs)
+    return for_socket(number, *args[1:], **kwargs)
+
+
+_refuse_ioctl = _refusal("ioctl")
+# Only the functions of `fcntl` take a socket object in place of its number.
+ACCEPT_OBJECTS = (_control, _refuse_ioctl)
 
 
 def install() -> None:
@@ -123,17 +159,19 @@ def install() -> None:
         "get_blocking": lambda number: number not in non_blocking,
         "get_inheritable": lambda _number: False,
         "read": _read,
-        "readv": _refusal("os.readv"),
+        "readinto": _read_into,
+        "readv": _read_vector,
         "set_blocking": descriptors.set_blocking,
         "set_inheritable": lambda _number, _is_inheritable: None,
         "write": write,
         "writev": lambda number, buffers: write(number, b"".join(buffers)),
     }
     for name, for_socket in for_sockets.items():
-        files.replace(name, Builtin(_dispatch, for_socket, getattr(os, name)))
+        if hasattr(os, name):
+            files.replace(name, Builtin(dispatch, for_socket, getattr(os, name)))
 
-    vars(os).update(pipe=Builtin(_pipe), sendfile=Builtin(_send_file))
-    if hasattr(os, "pipe2"):
-        vars(os)["pipe2"] = Builtin(_pipe)
-    vars(fcntl)["fcntl"] = Builtin(_dispatch, _control, fcntl.fcntl)
-    vars(fcntl)["ioctl"] = Builtin(_dispatch, _refusal("ioctl"), fcntl.ioctl)
+    for name in ("pipe", "pipe2"):
+        replace_result(os, name, _pipe)
+    vars(os)["sendfile"] = Builtin(_send_file, os.sendfile)
+    vars(fcntl)["fcntl"] = Builtin(dispatch, _control, fcntl.fcntl)
+    vars(fcntl)["ioctl"] = Builtin(dispatch, _refuse_ioctl, fcntl.ioctl)

@@ -6,11 +6,13 @@ Pipes are pairs of sockets, so every real descriptor is a file, and always ready
 from __future__ import annotations
 
 import errno
+import operator
 import select
 import selectors
 from selectors import EVENT_READ, EVENT_WRITE
 
 from squall_shim import scheduler
+from squall_shim.arguments import is_duration
 from squall_shim.builtin import Builtin
 
 from . import channel, descriptors
@@ -19,12 +21,14 @@ from .descriptors import FIRST_SOCKET
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable
+    from collections.abc import Callable
     from typing import Any
 
 # The event bits of `poll`. Linux, macOS and epoll all use these values.
 IN, PRIORITY, OUT, ERROR, HANG_UP, INVALID = 1, 2, 4, 8, 16, 32
 KNOWN_EVENTS = IN | PRIORITY | OUT | ERROR | HANG_UP | INVALID
+
+_real_select, _real_poll = select.select, select.poll
 
 
 def _wait_for(find: Callable[[], list], seconds: float | None) -> list:
@@ -40,10 +44,8 @@ def _wait_for(find: Callable[[], list], seconds: float | None) -> list:
 
 
 def _number(file: Any) -> int:
-    number = file if isinstance(file, int) else file.fileno()
-    if number < 0:
-        raise ValueError(f"file descriptor cannot be a negative integer ({number})")
-    return number
+    _real_poll().register(file)  # raises any error
+    return file if isinstance(file, int) else file.fileno()
 
 
 def _events(number: int) -> int:
@@ -56,12 +58,16 @@ def _is_closed(number: int) -> bool:
     return number >= FIRST_SOCKET and number not in descriptors.kinds
 
 
-def _select(
-    readers: Iterable, writers: Iterable, errors: Iterable, timeout: float | None = None
-) -> tuple[list, list, list]:
-    if timeout is not None and timeout < 0:
-        raise ValueError("timeout must be non-negative")
+def _select(*args: Any, **kwargs: Any) -> tuple[list, list, list]:
+    timeout = args[3] if len(args) == 4 else None
+    if kwargs or len(args) not in (3, 4) or not (timeout is None or is_duration(timeout)):
+        _real_select(*args, **kwargs)  # raises the error
+    for files in args[:3]:
+        if not isinstance(files, (list, tuple, set)) and not hasattr(files, "__iter__"):
+            _real_select(files, (), (), 0)  # raises the error
 
+    readers, writers, errors = args[:3]
+    timeout = None if timeout is None else float(timeout)
     # The third list is for urgent data, which no peer can send.
     watched = [
         (file, _number(file), event)
@@ -70,6 +76,8 @@ def _select(
     ]
     if any(_is_closed(number) for _, number, _ in watched):
         raise channel.error(errno.EBADF)
+    if real_files := [number for _, number, _ in watched if number < FIRST_SOCKET]:
+        _real_select(real_files, (), (), 0)  # fails for one that is not open
 
     found = _wait_for(lambda: [row for row in watched if _events(row[1]) & row[2]], timeout)
     ready_readers = [file for file, _, event in found if event == IN]
@@ -83,7 +91,11 @@ class Poll:
     def __init__(self) -> None:
         self._masks: dict[int, int] = {}
 
-    def register(self, fd: Any, eventmask: int = IN | PRIORITY | OUT) -> None:
+    def register(self, *args: Any, **kwargs: Any) -> None:
+        _real_poll().register(*args, **kwargs)
+        self._watch(*args)
+
+    def _watch(self, fd: Any, eventmask: int = IN | PRIORITY | OUT) -> None:
         if eventmask & ~KNOWN_EVENTS:
             channel.escape(f"polls with the flags {eventmask & ~KNOWN_EVENTS:#x}")
         self._masks[_number(fd)] = eventmask
@@ -91,14 +103,20 @@ class Poll:
     def modify(self, fd: Any, eventmask: int) -> None:
         if _number(fd) not in self._masks:
             raise channel.error(errno.ENOENT)
-        Poll.register(self, fd, eventmask)
+        self._watch(fd, operator.index(eventmask))
 
     def unregister(self, fd: Any) -> None:
         del self._masks[_number(fd)]
 
-    def poll(self, timeout: float | None = None) -> list[tuple[int, int]]:
-        seconds = None if timeout is None or timeout < 0 else timeout / 1e3
-        return _wait_for(self._find, seconds)
+    def poll(self, *args: Any, **kwargs: Any) -> list[tuple[int, int]]:
+        # A real poll returns at once if it has a descriptor that is not open.
+        checker = _real_poll()
+        checker.register(FIRST_SOCKET)
+        checker.poll(*args, **kwargs)
+        return self._wait(None if not args or args[0] is None else float(args[0]) / 1e3)
+
+    def _wait(self, seconds: float | None) -> list[tuple[int, int]]:
+        return _wait_for(self._find, None if seconds is None or seconds < 0 else seconds)
 
     def _find(self) -> list[tuple[int, int]]:
         return [
@@ -119,14 +137,14 @@ class Epoll(Poll):
     def register(self, fd: Any, eventmask: int = IN | PRIORITY | OUT) -> None:
         if _number(fd) in self._masks:
             raise channel.error(errno.EEXIST)
-        super().register(fd, eventmask)
+        self._watch(fd, operator.index(eventmask))
 
     def unregister(self, fd: Any) -> None:
         if self._masks.pop(_number(fd), None) is None:
             raise channel.error(errno.EBADF if _is_closed(_number(fd)) else errno.ENOENT)
 
     def poll(self, timeout: float | None = None, maxevents: int = -1) -> list[tuple[int, int]]:
-        found = super().poll(None if timeout is None else timeout * 1e3)
+        found = self._wait(timeout)
         if 0 < maxevents < len(found):
             # As on Linux, the others come first next time.
             del found[maxevents:]

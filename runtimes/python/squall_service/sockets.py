@@ -8,8 +8,10 @@ import sys
 from _socket import AF_INET, AF_INET6, AF_UNIX, SOCK_DGRAM, SOCK_STREAM, SOL_SOCKET
 
 from squall_shim import scheduler
+from squall_shim.arguments import replace_result
+from squall_shim.builtin import Builtin
 
-from . import addresses, channel, descriptors, options, threads
+from . import addresses, channel, descriptors, options, pipes, real_sockets, threads
 from .channel import readable, writable
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
@@ -35,10 +37,15 @@ class Socket:
     proto = property(lambda self: self._proto)
     timeout = property(lambda self: self._timeout)
 
-    def __init__(
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        self._number = -1
+        self._family, self._type = AF_INET, SOCK_STREAM
+        real_sockets.check_creation(*args, **kwargs)
+        self._open(*args, **kwargs)
+
+    def _open(
         self, family: int = -1, type: int = -1, proto: int = -1, fileno: int | None = None
     ) -> None:
-        self._number = -1
         is_non_blocking = type != -1 and int(type) & NON_BLOCKING_TYPE
         if fileno is None:
             fileno = _create(int(family), int(type))
@@ -69,8 +76,9 @@ class Socket:
             descriptors.close(Socket.detach(self))
 
     def settimeout(self, seconds: float | None) -> None:
-        if seconds is not None and seconds < 0:
-            raise ValueError("Timeout value out of range")
+        self._set_timeout(seconds)
+
+    def _set_timeout(self, seconds: float | None) -> None:
         self._timeout = None if seconds is None else float(seconds)
         descriptors.set_blocking(self._open_number(), seconds is None)
 
@@ -78,7 +86,7 @@ class Socket:
         return self._timeout
 
     def setblocking(self, is_blocking: bool) -> None:
-        Socket.settimeout(self, None if is_blocking else 0.0)
+        self._set_timeout(None if is_blocking else 0.0)
 
     def getblocking(self) -> bool:
         return self._timeout != 0
@@ -130,6 +138,7 @@ class Socket:
         return 0
 
     def shutdown(self, how: int) -> None:
+        how = int(how)
         if how not in HALVES:
             raise channel.error(errno.EINVAL)
         self._call(b"shutdown", b" " + HALVES[how])
@@ -142,15 +151,16 @@ class Socket:
         return data, addresses.decode(sender) or None
 
     def recv_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> int:
-        return Socket.recvfrom_into(self, buffer, nbytes, flags)[0]
+        return self._receive_into(buffer, nbytes, flags)[0]
 
     def recvfrom_into(self, buffer: Any, nbytes: int = 0, flags: int = 0) -> tuple[int, Any]:
+        return self._receive_into(buffer, nbytes, flags)
+
+    def _receive_into(self, buffer: Any, size: int, flags: int) -> tuple[int, Any]:
         with memoryview(buffer).cast("B") as view:
-            if nbytes > len(view):
-                raise ValueError("buffer too small for requested bytes")
-            data, sender = Socket.recvfrom(self, nbytes or len(view), flags)
+            sender, data = self._receive(size or len(view), flags)
             view[: len(data)] = data
-        return len(data), sender
+        return len(data), addresses.decode(sender) or None
 
     def recvmsg(self, size: int, _ancillary_size: int = 0, flags: int = 0) -> tuple:
         data, sender = Socket.recvfrom(self, size, flags)
@@ -208,8 +218,6 @@ class Socket:
             raise channel.error(failure)
 
     def _receive(self, size: int, flags: int) -> tuple[list[bytes], bytes]:
-        if size < 0:
-            raise ValueError("negative buffersize in recv")
         if size == 0:
             return [], b""
         if self._timeout == 0 and not flags:
@@ -289,15 +297,21 @@ def _create(family: int, type: int) -> int:
     return number
 
 
-def _socketpair(family: int = AF_UNIX, type: int = SOCK_STREAM, _proto: int = 0) -> tuple:
-    if family != AF_UNIX or int(type) & ~TYPE_FLAGS != SOCK_STREAM:
+def _socketpair(real_pair: tuple, *_args: int) -> tuple:
+    kind = real_pair[0].type
+    for end in real_pair:
+        end.close()
+    if kind != SOCK_STREAM:
         channel.escape("opens a pair of sockets that are not Unix streams")
     return tuple(Socket(fileno=number) for number in descriptors.pair())
 
 
 def install() -> None:
-    vars(_socket).update(socket=Socket, SocketType=Socket, socketpair=_socketpair)
-    vars(_socket).update(dup=descriptors.dup, close=descriptors.close)
+    real_sockets.check_methods(Socket)
+    replace_result(_socket, "socketpair", _socketpair)
+    vars(_socket).update(socket=Socket, SocketType=Socket)
+    for name, simulated in (("dup", descriptors.dup), ("close", descriptors.close)):
+        vars(_socket)[name] = Builtin(pipes.dispatch, simulated, getattr(_socket, name))
 
     # A `.pth` file may have imported the module with the real base class.
     if "socket" in sys.modules:

@@ -13,6 +13,7 @@ import types
 from _thread import start_new_thread
 
 from squall_shim import scheduler, threads
+from squall_shim.arguments import replace_result
 
 from . import channel
 
@@ -92,7 +93,13 @@ def _replace_low_level_locks() -> None:
     """A real lock blocks every thread if its owner is suspended. `importlib` keeps its own."""
     copy = sys.modules["_thread"] = types.ModuleType("_thread")
     vars(copy).update(vars(_thread))
-    vars(copy).update(allocate_lock=threads.Lock, RLock=_module._PyRLock, get_ident=get_ident)
+    vars(copy).update(allocate_lock=threads.Lock, allocate=threads.Lock, RLock=_module._PyRLock)
+    for name in ("get_ident", "get_native_id"):
+        replace_result(copy, name, lambda _real: get_ident())
+    if hasattr(copy, "start_joinable_thread"):
+        vars(copy)["start_joinable_thread"] = lambda *_args, **_kwargs: channel.escape(
+            "calls _thread.start_joinable_thread"
+        )
     vars(functools)["RLock"] = _module._PyRLock
 
 

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import functools
+import gc
+import sys
 
 
 class Builtin(functools.partial):
@@ -13,3 +15,10 @@ class Builtin(functools.partial):
 
     def __getattr__(self, name: str) -> object:
         return getattr(self.func, name)
+
+
+def replace_method(built_in: type, name: str, method: object) -> None:
+    """Changes a built-in class itself, so that its instances keep their type."""
+    (methods,) = gc.get_referents(built_in.__dict__)
+    methods[name] = method
+    (getattr(sys, "_clear_internal_caches", None) or sys._clear_type_cache)()

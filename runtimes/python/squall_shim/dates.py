@@ -2,60 +2,58 @@
 
 from __future__ import annotations
 
-import copyreg
 import datetime
 import time
 
-from .builtin import Builtin
+from .builtin import Builtin, replace_method
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
 if TYPE_CHECKING:
     from collections.abc import Callable
     from typing import Any
 
-_RealDatetime = datetime.datetime
+_real_now = datetime.datetime.now
+_real_utcnow = datetime.datetime.utcnow
+_real_today = datetime.date.today
 
 
-class _DatetimeType(type):
-    # Registries by type, such as SQLite's adapters, must treat both classes as one.
-    def __eq__(cls, other: object) -> bool:
-        return cls is other or (cls is Datetime and other is _RealDatetime)
-
-    def __hash__(cls) -> int:
-        return hash(_RealDatetime)
-
-    def __instancecheck__(cls, value: object) -> bool:
-        return issubclass(type(value), cls)
-
-    def __subclasscheck__(cls, other: type) -> bool:
-        return type.__subclasscheck__(_RealDatetime if cls is Datetime else cls, other)
+def _now(cls: Any, *args: Any, **kwargs: Any) -> Any:
+    zone = _real_now(*args, **kwargs).tzinfo
+    return cls.fromtimestamp(time.time(), zone)
 
 
-class Datetime(_RealDatetime, metaclass=_DatetimeType):
-    """Creates ordinary `datetime` objects, since some libraries reject subclasses."""
-
-    def __new__(cls, *args: Any, **kwargs: Any) -> Any:
-        return _RealDatetime.__new__(_RealDatetime if cls is Datetime else cls, *args, **kwargs)
-
-    @classmethod
-    def now(cls, tz: datetime.tzinfo | None = None) -> Any:
-        return cls.fromtimestamp(time.time(), tz)
-
-    @classmethod
-    def utcnow(cls) -> Any:
-        return cls.now(datetime.timezone.utc).replace(tzinfo=None)
+def _utcnow(cls: Any, *args: Any, **kwargs: Any) -> Any:
+    if args or kwargs:
+        _real_utcnow(*args, **kwargs)  # raises the error
+    return _now(cls, datetime.timezone.utc).replace(tzinfo=None)
 
 
-def _defaulting_to_now(convert: Callable) -> Callable:
-    return lambda seconds=None: convert(time.time() if seconds is None else seconds)
+def _today(cls: Any, *args: Any, **kwargs: Any) -> Any:
+    if args or kwargs:
+        _real_today(*args, **kwargs)  # raises the error
+    return cls.fromtimestamp(time.time())
+
+
+def _defaulting_to_now(convert: Callable, *args: Any, **kwargs: Any) -> Any:
+    """For the functions whose only argument is a time in seconds, or `None`."""
+    if not args or (len(args) == 1 and args[0] is None):
+        args = (time.time(),)
+    return convert(*args, **kwargs)
+
+
+def _defaulting_to_today(position: int, convert: Callable, *args: Any, **kwargs: Any) -> Any:
+    """For the functions whose last argument is an optional `struct_time`."""
+    if len(args) == position:
+        args += (time.localtime(),)
+    return convert(*args, **kwargs)
 
 
 def install() -> None:
     for name in ("gmtime", "localtime", "ctime"):
-        vars(time)[name] = Builtin(_defaulting_to_now(getattr(time, name)))
-    strftime = time.strftime
-    vars(time)["strftime"] = Builtin(lambda text, at=None: strftime(text, at or time.localtime()))
+        vars(time)[name] = Builtin(_defaulting_to_now, getattr(time, name))
+    for position, name in enumerate(("asctime", "strftime")):
+        vars(time)[name] = Builtin(_defaulting_to_today, position, getattr(time, name))
 
-    Datetime.__module__ = Datetime.__name__ = Datetime.__qualname__ = "datetime"
-    vars(datetime)["datetime"] = Datetime
-    copyreg.pickle(_RealDatetime, lambda value: (Datetime, tuple(value.__reduce__()[1])))
+    replace_method(datetime.date, "today", classmethod(_today))
+    replace_method(datetime.datetime, "now", classmethod(_now))
+    replace_method(datetime.datetime, "utcnow", classmethod(_utcnow))

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import _posixsubprocess
+import _thread
+import os
 import select
 import signal
 import sys
@@ -16,7 +18,10 @@ REASONS = {
     "socket.bind": SOCKET,
     "socket.connect": SOCKET,
     "socket.sendto": SOCKET,
+    "socket.sendmsg": SOCKET,
     "socket.getaddrinfo": SOCKET,
+    "socket.gethostbyaddr": SOCKET,
+    "socket.getnameinfo": SOCKET,
     "socket.gethostbyname": SOCKET,
     "subprocess.Popen": SUBPROCESS,
     "os.system": SUBPROCESS,
@@ -58,4 +63,8 @@ def install() -> None:
         _refuse(select, name, f"it waits with select.{name}")
     for name in ("alarm", "setitimer"):
         _refuse(signal, name, f"it sets a timer with signal.{name}")
+    for name in ("sigtimedwait", "sigwait", "sigwaitinfo"):
+        _refuse(signal, name, f"it waits with signal.{name}")
+    _refuse(os, "timerfd_create", "it sets a timer with os.timerfd_create")
+    _refuse(_thread, "start_joinable_thread", "it calls _thread.start_joinable_thread")
     signal.pause = lambda: sys.modules["threading"].Event().wait()

@@ -8,6 +8,14 @@ import sys
 import time
 import types
 
+from .arguments import replace_result
+from .builtin import Builtin
+
+TYPE_CHECKING = False  # importing `typing` would slow down every start
+if TYPE_CHECKING:
+    from collections.abc import Callable
+    from typing import Any
+
 CPU_COUNT = 4
 # No real process has such a high id, so no signal can go astray.
 FIRST_PID = 1 << 23
@@ -19,12 +27,19 @@ _seed_generator = random.Random.seed
 _pid = 0
 
 
-def urandom(size: int, _flags: int = 0) -> bytes:
+def redraw(real: bytes, *_args: object) -> bytes:
+    """Returns as many bytes as a real function has."""
+    size = len(real)
     return _source.getrandbits(8 * size).to_bytes(size, "little") if size else b""
 
 
 def _seed(self: random.Random, a: int | str | None = None, version: int = 2) -> None:
     _seed_generator(self, _source.getrandbits(128) if a is None else a, version)
+
+
+def _affinity(real: Callable, *args: Any, **kwargs: Any) -> set[int]:
+    real(*(0 if pid == _pid else pid for pid in args), **kwargs)
+    return set(range(CPU_COUNT))
 
 
 def _time_based_uuid() -> tuple[bytes, int]:
@@ -35,10 +50,18 @@ def _time_based_uuid() -> tuple[bytes, int]:
 
 
 def install() -> None:
+    _seed.__name__, _seed.__qualname__ = _seed_generator.__name__, _seed_generator.__qualname__
     random.Random.seed = _seed  # type: ignore[assignment]
-    vars(random).update(seed=vars(random)["_inst"].seed, _urandom=urandom)
-    vars(os).update(urandom=urandom, getrandom=urandom, getpid=lambda: _pid)
-    vars(os).update(cpu_count=lambda: CPU_COUNT, sched_getaffinity=lambda _: set(range(CPU_COUNT)))
+    for name in ("urandom", "getrandom"):
+        replace_result(os, name, redraw)
+    vars(random).update(seed=vars(random)["_inst"].seed, _urandom=os.urandom)
+
+    replace_result(os, "getpid", lambda _real: _pid)
+    replace_result(os, "cpu_count", lambda _real: CPU_COUNT)
+    replace_result(os, "getloadavg", lambda _real: (0.0, 0.0, 0.0))
+    if hasattr(os, "sched_getaffinity"):
+        vars(os)["sched_getaffinity"] = Builtin(_affinity, os.sched_getaffinity)
+
     uuids = sys.modules["_uuid"] = types.ModuleType("_uuid")
     vars(uuids).update(
         generate_time_safe=_time_based_uuid,

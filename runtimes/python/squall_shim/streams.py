@@ -4,14 +4,15 @@ from __future__ import annotations
 
 import atexit
 import builtins
+import errno
 import io
 import os
-import posix
 import select
 import selectors
 import sys
 
 from . import channel, scheduler, threads
+from .arguments import is_duration
 from .builtin import Builtin
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
@@ -25,9 +26,9 @@ after_write: Callable[[Any], None] | None = None  # set by `squall_hooks.native_
 _real_select, _real_open = select.select, builtins.open
 
 
-def read(descriptor: int, size: int) -> bytes:
-    if descriptor != 0:
-        return posix.read(descriptor, size)
+def read(size: int) -> bytes:
+    if size == 0:
+        return b""
     while not channel.stdin:
         scheduler.poll(channel.stdin.__len__)
         scheduler.stall()  # so that one read sometimes returns several messages
@@ -36,15 +37,41 @@ def read(descriptor: int, size: int) -> bytes:
     return data
 
 
-def write(descriptor: int, data: Any) -> int:
-    if descriptor != 1:
-        return posix.write(descriptor, data)
+def read_into(buffer: Any) -> int:
+    with memoryview(buffer).cast("B") as view:
+        data = read(len(view))
+        view[: len(data)] = data
+    return len(data)
+
+
+def _read_vector(buffers: Any) -> int:
+    """A short read is always allowed."""
+    return next((read_into(buffer) for buffer in buffers if memoryview(buffer).nbytes), 0)
+
+
+def write(data: Any) -> int:
+    if type(data) is not bytes:
+        data = memoryview(data).tobytes()
     channel.stdout.extend(data)
     if len(channel.stdout) > channel.CHUNK_BYTES and channel.stdout.endswith(b"\n"):
         channel.send()
     if after_write:
         after_write(data)
     return len(data)
+
+
+def _divert(stream: int, transfer: Callable, real: Callable, *args: Any, **kwargs: Any) -> Any:
+    """Replaces a function of `os` for the descriptor of one standard stream."""
+    if not args or type(args[0]) is not int or args[0] != stream:
+        return real(*args, **kwargs)
+
+    # The real function checks the other arguments before it notices the invalid descriptor.
+    try:
+        real(-1, *args[1:], **kwargs)
+    except OSError as error:
+        if error.errno != errno.EBADF:
+            raise
+    return transfer(*args[1:])
 
 
 class RawStream(io.RawIOBase):
@@ -62,12 +89,10 @@ class RawStream(io.RawIOBase):
         return self._descriptor == 1
 
     def readinto(self, buffer: Any) -> int:
-        data = read(0, len(buffer))
-        buffer[: len(data)] = data
-        return len(data)
+        return read_into(buffer)
 
     def write(self, data: Any) -> int:
-        return write(1, data)
+        return write(data)
 
 
 def _stream(descriptor: int, mode: str, buffering: int) -> Any:
@@ -79,10 +104,21 @@ def _stream(descriptor: int, mode: str, buffering: int) -> Any:
     return io.TextIOWrapper(stream, "utf-8", None, "\n", buffering == 1, buffering == 0)
 
 
-def _open(file: Any, mode: str = "r", buffering: int = -1, *args: Any, **kwargs: Any) -> Any:
-    if isinstance(file, (int, str)) and file in STREAM_FILES:
-        return _stream(STREAM_FILES[file], mode, buffering)
-    return _real_open(file, mode, buffering, *args, **kwargs)
+def _open(*args: Any, **kwargs: Any) -> Any:
+    given = {**dict(zip(("file", "mode", "buffering"), args)), **kwargs}
+    file = given.get("file")
+    if type(file) not in (int, str) or file not in STREAM_FILES:
+        return _real_open(*args, **kwargs)
+    return _stream(STREAM_FILES[file], given.get("mode", "r"), given.get("buffering", -1))
+
+
+def _checked_select(*args: Any, **kwargs: Any) -> tuple[list, list, list]:
+    lists = [list(files) if hasattr(files, "__next__") else files for files in args[:3]]
+    timeout = args[3] if len(args) == 4 else None
+    is_valid = not kwargs and len(args) in (3, 4) and (timeout is None or is_duration(timeout))
+    checked: list[Any] = [*lists, 0] if is_valid else [*lists, *args[3:]]
+    _real_select(*checked, **kwargs)  # raises any error
+    return _select(lists[0], lists[1], lists[2], None if timeout is None else float(timeout))
 
 
 def _select(
@@ -118,11 +154,6 @@ class Selector(selectors.SelectSelector):
         threads.preempts = False
 
 
-def _set_blocking(descriptor: int, is_blocking: bool) -> None:
-    if descriptor > 1:
-        posix.set_blocking(descriptor, is_blocking)
-
-
 def _flush_at_exit(stdout: io.TextIOWrapper) -> None:
     if not stdout.closed:
         stdout.flush()
@@ -136,7 +167,20 @@ def install() -> None:
     vars(sys).update(stdin=stdin, __stdin__=stdin, stdout=stdout, __stdout__=stdout)
     atexit.register(_flush_at_exit, stdout)
     vars(builtins)["open"] = vars(io)["open"] = Builtin(_open)
-    vars(os).update(read=Builtin(read), write=Builtin(write), set_blocking=_set_blocking)
-    vars(select)["select"] = _select
+
+    transfers: list[tuple[str, int, Callable]] = [
+        ("read", 0, read),
+        ("readinto", 0, read_into),
+        ("readv", 0, _read_vector),
+        ("write", 1, write),
+        ("writev", 1, lambda buffers: write(b"".join(buffers))),
+        ("set_blocking", 0, lambda _is_blocking: None),
+        ("set_blocking", 1, lambda _is_blocking: None),
+    ]
+    for name, stream, transfer in transfers:
+        if hasattr(os, name):
+            vars(os)[name] = Builtin(_divert, stream, transfer, getattr(os, name))
+
+    vars(select)["select"] = Builtin(_checked_select)
     for name in ("Default", "Select", "Poll", "Epoll", "Kqueue"):
         vars(selectors)[name + "Selector"] = Selector

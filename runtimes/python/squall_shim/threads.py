@@ -12,6 +12,7 @@ from collections.abc import Callable
 from types import FrameType
 
 from . import scheduler
+from .arguments import is_duration
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
 if TYPE_CHECKING:
@@ -25,13 +26,24 @@ LIBRARY_FOLDERS = (os.path.dirname(os.__file__), os.path.dirname(__file__), "<")
 LOCK_WRAPPERS = ("threading", "queue")
 # Whether `Thread` has the parameter `context`.
 HAS_CONTEXT = sys.version_info >= (3, 14)
+# Whether `join` converts its timeout even if the thread has ended.
+CHECKS_TIMEOUT_FIRST = sys.version_info >= (3, 13)
 # Whether Python copies a frame's variables before a profile function, and writes them back after.
 COPIES_VARIABLES = sys.version_info < (3, 11)
 
 preempts = False  # whether threads also switch after the program's own function calls
-_start_real_thread = _thread.start_new_thread
+_start_real_thread = _real_start_function = _thread.start_new_thread
+_allocate_real_lock = _thread.allocate_lock
+_real_start, _real_join = threading.Thread.start, threading.Thread.join
 _module: Any = threading  # for its private members
 _hashes = itertools.count()
+
+
+def _parse_waiting(*args: Any, **kwargs: Any) -> tuple[bool, float]:
+    """Returns the arguments of `Lock.acquire`. A real lock that is free checks them."""
+    _allocate_real_lock().acquire(*args, **kwargs)
+    given = {**dict(zip(("blocking", "timeout"), args)), **kwargs}
+    return bool(given.get("blocking", True)), float(given.get("timeout", -1))
 
 
 class Lock:
@@ -41,7 +53,8 @@ class Lock:
         self._is_locked = False
         self._waiters: collections.deque[scheduler.Suspension] | None = None
 
-    def acquire(self, blocking: bool = True, timeout: float = -1) -> bool:
+    def acquire(self, *args: Any, **kwargs: Any) -> bool:
+        blocking, timeout = _parse_waiting(*args, **kwargs) if args or kwargs else (True, -1.0)
         if len(_module._active) > 1:
             frame = sys._getframe(1)
             while frame.f_globals.get("__name__") in LOCK_WRAPPERS and frame.f_back:
@@ -62,7 +75,7 @@ class Lock:
 
     def release(self) -> None:
         if not self._is_locked:
-            raise RuntimeError("release unlocked lock")
+            _allocate_real_lock().release()  # raises the error
         self._is_locked = False
         while self._waiters and not self._waiters.popleft().resume():
             pass
@@ -82,8 +95,8 @@ _joiners: dict[threading.Thread, list[scheduler.Suspension]] = {}
 
 
 def _start(thread: Any) -> None:
-    if thread._started.is_set():
-        raise RuntimeError("threads can only be started once")
+    if not thread._initialized or thread._started.is_set():
+        _real_start(thread)  # raises the error
     if (
         HAS_CONTEXT
         and thread._context is None
@@ -162,13 +175,17 @@ def _is_of_program(frame: FrameType) -> bool:
 
 
 def _join(thread: Any, timeout: float | None = None) -> None:
-    if not thread._started.is_set() or thread is threading.current_thread():
-        raise RuntimeError("cannot join the current thread, or one that has not started")
+    is_joinable = thread._initialized and thread._started.is_set()
+    if not is_joinable or thread is threading.current_thread():
+        _real_join(thread, timeout)  # raises the error
+    is_checked = thread in _joiners or CHECKS_TIMEOUT_FIRST
+    if timeout is not None and not is_duration(max(timeout, 0)) and is_checked:
+        _allocate_real_lock().acquire(True, timeout)  # raises the error
     scheduler.spin()
     if thread in _joiners:
         suspension = scheduler.Suspension(scheduler.current)
         _joiners[thread].append(suspension)
-        scheduler.suspend(None if timeout is None else max(timeout, 0), suspension)
+        scheduler.suspend(None if timeout is None else float(max(timeout, 0)), suspension)
 
 
 def _is_alive(thread: threading.Thread) -> bool:
@@ -185,8 +202,12 @@ def _shutdown() -> None:
         others[0].join()
 
 
-def _start_function(function: Callable, args: tuple, kwargs: dict | None = None) -> int | None:
-    thread = threading.Thread(target=function, args=args, kwargs=kwargs, daemon=True)
+def _start_function(*args: Any, **kwargs: Any) -> int | None:
+    kinds: Any = (Callable, tuple, dict)
+    if kwargs or len(args) not in (2, 3) or not all(map(isinstance, args, kinds)):
+        _real_start_function(*args, **kwargs)  # raises the error
+
+    thread = threading.Thread(None, args[0], None, *args[1:], daemon=True)
     thread.start()
     return thread.ident
 
@@ -213,5 +234,5 @@ def install() -> None:
     _module._CRLock, _module._shutdown = None, _shutdown
     _module.Thread.start, _module.Thread.join, _module.Thread.is_alive = _start, _join, _is_alive
     _module.Thread.__hash__ = _sequential_hash
-    _thread.start_new_thread = _start_function  # type: ignore[assignment]
+    vars(_thread).update(start_new_thread=_start_function, start_new=_start_function)
     _joiners[threading.main_thread()] = []

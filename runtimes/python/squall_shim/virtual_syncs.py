@@ -33,15 +33,15 @@ def _return_to(caller: FrameType) -> None:
         threads.return_from_builtin(caller)
 
 
-def _sync(function: Callable, fd: Any) -> None:
-    if not _can_skip(fd):
-        function(fd)
+def _sync(function: Callable, *args: Any, **kwargs: Any) -> None:
+    if len(args) + len(kwargs) != 1 or not _can_skip(args[0] if args else kwargs.get("fd")):
+        function(*args, **kwargs)
     _return_to(sys._getframe(1))
 
 
-def _control(function: Callable, fd: Any, command: int, *args: Any) -> Any:
-    is_skipped = command in SYNC_COMMANDS and _can_skip(fd)
-    result = 0 if is_skipped else function(fd, command, *args)
+def _control(function: Callable, *args: Any, **kwargs: Any) -> Any:
+    is_skipped = len(args) > 1 and args[1] in SYNC_COMMANDS and _can_skip(args[0])
+    result = 0 if is_skipped else function(*args, **kwargs)
     _return_to(sys._getframe(1))
     return result
 

@@ -9,7 +9,11 @@ from pathlib import Path
 
 LOADER = Path(__file__).resolve().parents[3] / "runtimes/python/sitecustomize.py"
 REASON = "runs on Python 3.8.10, but squall needs Python 3.9 or later (install it from"
-PROGRAM = f"import runpy, sys; sys.version_info = (3, 8, 10); runpy.run_path({str(LOADER)!r})"
+PROGRAM = f"""
+import runpy, sys
+sys.version_info, sys.version = (3, 8, 10), "3.8.10 (default)"
+runpy.run_path({str(LOADER)!r})
+"""
 
 
 def load(parts: str, stdin: int = subprocess.DEVNULL) -> "subprocess.CompletedProcess[str]":

@@ -58,7 +58,7 @@ def test_flags_and_options():
         server.recv(1)
     server.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", 0, 0))
 
-    client.sendmsg([b"a", b"b"])
+    client.sendmsg(iter([b"a", b"b"]))
     assert server.recv(1, socket.MSG_PEEK) == b"a"
     threading.Timer(0.02, client.sendall, [b"cd"]).start()
     assert server.recv(4, socket.MSG_WAITALL) == b"abcd"
@@ -174,7 +174,7 @@ async def test_streams():
     async with await asyncio.start_server(serve, "127.0.0.1", 0) as server:
         address = server.sockets[0].getsockname()
         reader, writer = await asyncio.open_connection("localhost", address[1])
-        writer.write(b"request")
+        writer.writelines([b"req", b"uest"])
         writer.write_eof()
         assert await reader.read() == data * 2
         writer.close()

@@ -93,6 +93,10 @@ impl ShimMachine {
             }
             FileCall::Write { .. } => {}
             FileCall::Written { inode, count, offset, is_durable } => {
+                // Any other write to an unknown file is found before a sync or a power loss.
+                if is_durable {
+                    self.data.look_for(inode)?;
+                }
                 let change = self.data.describe_write(inode, count);
                 let is_interrupted = self.count(change);
                 self.data.note_write(inode, count, offset, is_durable && !is_interrupted)?;
@@ -104,7 +108,7 @@ impl ShimMachine {
 
     fn sync(&mut self, inode: u64, is_repeated: bool) -> Result<ShimResponse, String> {
         let complete = ShimResponse::with_values("0".to_owned());
-        if inode != 0 && !self.data.has_inode(inode) {
+        if inode != 0 && !self.data.look_for(inode)? {
             return Ok(complete);
         }
 

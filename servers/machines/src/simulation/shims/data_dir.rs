@@ -77,6 +77,14 @@ impl DataDir {
         self.files.contains_key(&inode)
     }
 
+    /// Like [`Self::has_inode`], but also finds a file whose creation no shim has reported.
+    pub(super) fn look_for(&mut self, inode: u64) -> Result<bool, String> {
+        if !self.has_inode(inode) {
+            self.scan()?;
+        }
+        Ok(self.has_inode(inode))
+    }
+
     /// Performs a request other than a turn.
     pub(super) fn execute(&mut self, request: &Request) -> Result<Reply, String> {
         self.scan()?;
