@@ -13,6 +13,7 @@ macro_rules! embed {
 pub mod go;
 pub mod node;
 pub mod python;
+pub mod self_test;
 pub mod versions;
 
 /// The path to which a file is unpacked, and its contents.

@@ -3,14 +3,14 @@
 use std::fmt;
 
 const TABLE: &str = include_str!("../versions.txt");
-/// Ends a row whose feature is also tried on later versions.
+/// Ends a row whose feature is also used on later versions.
 const LATER: &str = "+";
 
 /// A runtime whose internals squall depends on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Runtime {
     /// The first column of its rows.
-    key: &'static str,
+    pub key: &'static str,
     /// Its name in reports and in the manual.
     pub name: &'static str,
 }
@@ -19,7 +19,7 @@ pub struct Runtime {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Feature {
     /// The second column of its rows.
-    key: &'static str,
+    pub key: &'static str,
     /// Its name in the manual.
     pub name: &'static str,
 }
@@ -88,6 +88,12 @@ impl Versions {
     #[must_use]
     pub fn oldest(&self) -> &'static str {
         self.listed[0]
+    }
+
+    /// Returns the newest listed version.
+    #[must_use]
+    pub fn newest(&self) -> &'static str {
+        self.listed[self.listed.len() - 1]
     }
 
     /// Returns only the listed versions, which are known to work.

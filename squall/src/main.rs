@@ -22,6 +22,7 @@ use squall_commands::{
 use squall_terminal::exit::Failure;
 use squall_terminal::{out, secrets};
 use squall_workbench::nodes::ServeError;
+use squall_workbench::shim::self_test;
 
 use crate::cli::{Cli, CliCommand};
 
@@ -78,6 +79,9 @@ fn main() -> ExitCode {
         Some(CliCommand::LosePower { data }) => squall_learn::lose_power(&data),
         Some(CliCommand::Scripts) => Ok(u8::from(squall_raft_kv::script::worker_main().is_err())),
         Some(CliCommand::Compose { file }) => print_compose(&file),
+        Some(CliCommand::SelfTest { runtime, feature, executable }) => {
+            run_self_test(&runtime, &feature, &executable)
+        }
         Some(CliCommand::Holder { role }) => squall_servers::holder_main(&role)
             .map(|()| 0)
             .map_err(|error| Failure::environment(error.to_string())),
@@ -99,6 +103,7 @@ fn register_hooks() {
     squall_workbench::set_guard_factory(test::spawn_cleanup_guard);
     squall_workbench::set_disk_factory(test::create_program_disk);
     squall_workbench::interrupt_programs_on(squall_terminal::stop::flag());
+    self_test::enable();
     squall_world::monitor::set_factory(squall_learn::create_monitor);
     squall_commands::set_course_detector(squall_learn::is_in_course);
     debug::set_starter_lookup(squall_learn::find_starter);
@@ -160,6 +165,12 @@ fn run_node(args: &cli::NodeArgs) -> Result<u8, Failure> {
 
 fn print_compose(file: &std::path::Path) -> Result<u8, Failure> {
     out::print_verbatim(&squall_servers::ClusterFile::describe_compose(file)?).map(|()| 0)
+}
+
+fn run_self_test(runtime: &str, feature: &str, program: &std::path::Path) -> Result<u8, Failure> {
+    let failure = self_test::run(runtime, feature, program)
+        .map_err(|error| Failure::environment(format!("cannot run the self-test: {error}")))?;
+    failure.map_or(Ok(()), |reason| out::print_stdout(&reason)).map(|()| 0)
 }
 
 /// Runs the guard process, which outlives squall to clean up its processes and files.

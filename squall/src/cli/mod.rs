@@ -165,6 +165,9 @@ pub(crate) enum CliCommand {
     /// Print a Compose project as a simulation reads it.
     #[command(name = "__compose", hide = true)]
     Compose { file: PathBuf },
+    /// Test a feature with a runtime, and print the reason if it cannot be used.
+    #[command(name = "__self-test", hide = true)]
+    SelfTest { runtime: String, feature: String, executable: PathBuf },
     /// Hold one machine of a cluster of real servers.
     #[command(name = "__holder", hide = true)]
     Holder { role: String },

@@ -121,6 +121,7 @@ mod timers;
 mod tiny_runs;
 mod traces;
 mod tutorial;
+mod unlisted_runtimes;
 mod virtual_time;
 mod whole_answers;
 mod workers;

@@ -8,10 +8,11 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
+use squall_runtimes::versions::Feature;
 use squall_runtimes::{File, node, python};
 use squall_world::ProcessSpec;
 
-use super::{cache, recorder, scripts};
+use super::{cache, recorder, scripts, self_test};
 
 /// The environment variable that lists the parts to load. The loaders decide their order.
 const PARTS_VARIABLE: &str = "SQUALL_PARTS";
@@ -56,6 +57,13 @@ pub(super) fn prepare_script(
     has_shim: bool,
     has_hooks: bool,
 ) -> io::Result<()> {
+    let is_recorded = recorder::is_requested(spec);
+    let features =
+        [(Feature::SHIM, has_shim), (Feature::HOOKS, has_hooks), (Feature::RECORDER, is_recorded)];
+    for (feature, _) in features.into_iter().filter(|(_, is_needed)| *is_needed) {
+        self_test::prepare(&spec.program, feature);
+    }
+
     if has_shim {
         add_part(spec, Part::Shim)?;
         // File operations then finish in the order in which they began.
@@ -64,7 +72,6 @@ pub(super) fn prepare_script(
     }
 
     // A program that `-S` keeps from loading the hooks must not get them in its recorded replay.
-    let is_recorded = recorder::is_requested(spec);
     let skipped_loader = is_recorded && scripts::enable_site_module(spec);
     if has_hooks && !skipped_loader {
         add_part(spec, Part::FileHooks)?;
@@ -88,6 +95,7 @@ pub(super) fn add_part(spec: &mut ProcessSpec, part: Part) -> io::Result<()> {
     prepend_to_env_var(spec, "PYTHONPATH", dir.join("python").as_os_str(), ":");
     prepend_to_env_var(spec, "NODE_OPTIONS", option.as_ref(), " ");
     spec.env.push((PARTS_VARIABLE.into(), part.name().into()));
+    spec.env.extend(self_test::loader_settings().map(|it| (self_test::VARIABLE.into(), it)));
     Ok(())
 }
 

@@ -21,6 +21,8 @@ mod nodejs;
 pub(crate) mod recorder;
 mod scripts;
 #[doc(hidden)]
+pub mod self_test;
+#[doc(hidden)]
 pub mod servers;
 pub(crate) mod virtual_syncs;
 

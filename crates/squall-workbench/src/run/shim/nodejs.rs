@@ -16,9 +16,9 @@ use super::{ProgramError, first_line};
 const INTERPRETERS: [&str; 2] = ["node", "nodejs"];
 const SCRIPT_EXTENSIONS: [&str; 6] = ["js", "cjs", "mjs", "ts", "cts", "mts"];
 
-/// The executables that have passed, because each run asks again. A refused one is not remembered,
-/// since it may be replaced during a `watch`.
-static ACCEPTED: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
+/// The executables that have passed, with their major versions, because each run asks again. A
+/// refused one is not remembered, since it may be replaced during a `watch`.
+static ACCEPTED: Mutex<Vec<(PathBuf, Option<u32>)>> = Mutex::new(Vec::new());
 
 /// Checks the version of Node.js, given its path or its name in `PATH`.
 ///
@@ -26,7 +26,7 @@ static ACCEPTED: Mutex<Vec<PathBuf>> = Mutex::new(Vec::new());
 /// If it is too old. A missing executable passes, and is reported when it is started.
 pub fn check_nodejs(node: &Path) -> Result<(), ProgramError> {
     let mut accepted = ACCEPTED.lock().unwrap_or_else(PoisonError::into_inner);
-    if cfg!(target_family = "wasm") || accepted.iter().any(|known| known == node) {
+    if cfg!(target_family = "wasm") || accepted.iter().any(|(known, _)| known == node) {
         return Ok(());
     }
 
@@ -44,8 +44,14 @@ pub fn check_nodejs(node: &Path) -> Result<(), ProgramError> {
             node.display()
         )));
     }
-    accepted.push(node.to_owned());
+    accepted.push((node.to_owned(), major));
     Ok(())
+}
+
+/// Returns the major version of a Node.js that has passed [`check_nodejs`].
+pub(super) fn accepted_version(node: &Path) -> Option<u32> {
+    let accepted = ACCEPTED.lock().unwrap_or_else(PoisonError::into_inner);
+    accepted.iter().find(|(known, _)| known == node)?.1
 }
 
 /// Checks the Node.js that a program names, in its first line or by being Node.js itself.

@@ -1,10 +1,11 @@
 //! Recognizes the programs that run on Python or Node.js.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
+use squall_runtimes::versions::Runtime;
 use squall_world::ProcessSpec;
 
-use super::first_line;
+use super::{first_line, nodejs};
 
 const INTERPRETERS: &[&str] = &["python", "node", "nodejs", "ts-node"];
 /// The programs that may start an interpreter, or turn out to be one.
@@ -30,6 +31,26 @@ fn uses_interpreter(program: &Path, names: &[&str]) -> bool {
                 && (!program.ends_with("node") || is_nodejs(program))
         }
     }
+}
+
+/// Returns the runtime that a program names, the number of its version, as in `Versions::numbers`,
+/// and its executable. Python's is known only if that is called `python3.N`, as it usually is.
+pub(super) fn identify_interpreter(program: &Path) -> Option<(Runtime, u32, PathBuf)> {
+    let line = first_line(program);
+    let words = line.strip_prefix("#!").unwrap_or_default().split_whitespace();
+    let mut names = words.chain(program.to_str().filter(|_| is_interpreted(program)));
+    let name = names.find(|name| ["python", "node", "nodejs"].contains(&unversioned_name(name)))?;
+
+    // An absolute path replaces the directory to which it is joined.
+    let search_path = std::env::var_os("PATH")?;
+    let found =
+        std::env::split_paths(&search_path).map(|dir| dir.join(name)).find(|it| it.is_file());
+    let executable = found?.canonicalize().ok()?;
+    if unversioned_name(name) != "python" {
+        return Some((Runtime::NODE, nodejs::accepted_version(Path::new(name))?, executable));
+    }
+    let minor = executable.file_name()?.to_str()?.strip_prefix("python3.")?.parse().ok()?;
+    Some((Runtime::PYTHON, minor, executable))
 }
 
 /// Tells Node.js from other programs called `node` by its place.
