@@ -411,3 +411,11 @@ require("readline").createInterface({ input: process.stdin }).on("line", (line) 
 
     run(&shell, &format!("{SHORT_TEST} --clock virtual --bin ./node.cjs")).assert_code(0);
 }
+
+#[test]
+fn a_thread_that_is_suspended_inside_a_hook_does_not_crash_its_node() {
+    let mut python = std::process::Command::new("python3");
+    let output =
+        python.arg("-B").arg(repo_path("tests/shims/hooks/ended_step.py")).output().unwrap();
+    assert!(output.status.success(), "{output:?}");
+}

@@ -275,7 +275,11 @@ fn nodejs_has_long_waits_and_power_loss() {
 fn go_has_long_waits_and_power_loss() {
     let commands = "build = 'go build -o server .'\nrun = './server'";
     check_clock("clock.go", commands).assert_stdout_contains(PASSED);
-    check_syncs("syncs.go", "run = 'go run .'").assert_stdout_contains(PASSED);
+
+    let course = Course::new(&fixture("syncs.lua"));
+    let course = course.with_program("1", "syncs.go", "run = 'go run .'");
+    course.write("work/root.go", &fixture("root.go"));
+    course.learn("check --rules").assert_stdout_contains(PASSED);
 }
 
 #[test]
