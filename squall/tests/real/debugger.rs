@@ -134,7 +134,7 @@ fn a_recording_repeats_and_is_refused_if_the_run_changes() {
     install_node(&shell, &shell.read("node.py").replace("in cache", "in {}"));
     assert_eq!(lines(&ask(&shell, "--when 35")), ["n1:35"]);
     fs::remove_file(shell.path(file)).unwrap();
-    assert!(ask(&shell, "")["notice"].as_str().unwrap().contains("the program has changed"));
+    assert!(ask(&shell, "")["notice"].as_str().unwrap().contains("a replay differs from the run"));
     assert!(!shell.path(file).exists());
 }
 

@@ -200,14 +200,20 @@ impl RuleRun {
                 Ok(with_starter(recording))
             }
             // The rule has been recorded before any print is added, so a print is the likely cause.
-            _ => Err(capture.explain_difference(None, &|| prints.is_empty() && self.repeats())),
+            _ if !prints.is_empty() => Err(capture.explain_difference(None, &|| Ok(false))),
+            _ => Err(capture.explain_difference(None, &|| self.repeats())),
         }
     }
 
     /// Returns whether the rule fails in the same way without a recorder.
-    fn repeats(&self) -> bool {
-        let Ok(RulesOutcome::Broken(violation)) = self.check() else { return false };
-        violation.run.is_ok_and(|run| run.outcome == self.outcome)
+    fn repeats(&self) -> Result<bool, String> {
+        match self.check().map_err(|failure| failure.text().to_owned())? {
+            RulesOutcome::Held { .. } => Ok(false),
+            RulesOutcome::Broken(violation) => {
+                Ok(violation.run.is_ok_and(|run| run.outcome == self.outcome))
+            }
+            RulesOutcome::Busy(why) => Err(why),
+        }
     }
 
     fn rules(&self) -> Rules<'_> {

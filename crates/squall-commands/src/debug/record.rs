@@ -13,7 +13,7 @@ use squall_terminal::out::label_interactive_clients;
 use squall_terminal::secrets::Masker;
 use squall_terminal::threads;
 use squall_workbench::{CheckedRun, ListenerFactory, RunVerdict, manifest, proof_of, run_recorded};
-use squall_world::{ClockKind, Plan};
+use squall_world::{ClockKind, End, Finding, Plan};
 
 use super::{listen, servers, with_starter};
 use crate::platform::simulate_servers;
@@ -107,9 +107,8 @@ pub(super) fn record(
 
         let capture = capture.replace(Capture::new(0));
         if hash != checked.hash {
-            // The run has been recorded before any print is added, so a print is the likely cause.
-            let repeats_plainly = || prints.is_empty() && plain_hash(&plan) == Some(checked.hash);
-            return Err(capture.explain_difference(find_symptom(&trace, checked), &repeats_plainly));
+            let replay = || repeats_plainly(&plan, checked, prints);
+            return Err(capture.explain_difference(find_symptom(&trace, checked), &replay));
         }
         Recording::from_replay(&trace, &proof_of(checked), &headline(checked), capture)
     };
@@ -117,15 +116,47 @@ pub(super) fn record(
     threads::join(replay, || ()).0.map(with_starter)
 }
 
-/// Replays a plan without recorders.
-pub(super) fn plain_hash(plan: &Arc<Plan>) -> Option<u64> {
+/// Replays a plan without recorders, and returns whether it repeats the run.
+///
+/// # Errors
+/// If the replay proves nothing, because it did not start or was cut short in real time.
+pub(super) fn repeats_plainly(
+    plan: &Arc<Plan>,
+    checked: &CheckedRun,
+    prints: &[Print],
+) -> Result<bool, String> {
+    // The run was recorded before any print was added, so a print is the likely cause.
+    if !prints.is_empty() {
+        return Ok(false);
+    }
+
     let replay = || {
-        if plan.has_servers() {
-            return Some(simulate_servers(&mut Arc::clone(plan), None, None).ok()?.hash);
+        let report = if plan.has_servers() {
+            simulate_servers(&mut Arc::clone(plan), None, None)
+                .map_err(|it| it.text().to_owned())?
+        } else {
+            squall_workbench::build(plan).map_err(|it| it.to_string())?.run()
+        };
+        if report.hash == checked.hash {
+            return Ok(true);
         }
-        Some(squall_workbench::build(plan).ok()?.run().hash)
+        if report.end == End::Interrupted {
+            return Err("the replay was interrupted".to_owned());
+        }
+        if hangs(report.findings.iter().map(|(_, finding)| finding))
+            != hangs(checked.findings.iter().map(|(finding, _)| finding))
+        {
+            return Err("a step exceeded its limit of real time in the run or in its replay, but \
+                        not in both; a busy machine can cause that"
+                .to_owned());
+        }
+        Ok(false)
     };
     threads::join(replay, || ()).0
+}
+
+fn hangs<'a>(mut findings: impl Iterator<Item = &'a Finding>) -> bool {
+    findings.any(|finding| finding.code == NODE_HANGS)
 }
 
 /// Describes the first failure of a node that only the recorded replay has.

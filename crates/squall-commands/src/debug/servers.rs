@@ -12,7 +12,7 @@ use squall_workbench::{CheckedRun, proof_of};
 use squall_world::monitor::BROKEN_RULE;
 use squall_world::{Plan, Report};
 
-use super::record::{find_symptom, headline, plain_hash};
+use super::record::{find_symptom, headline, repeats_plainly};
 use crate::platform::observe_servers;
 use crate::story::activity_file;
 
@@ -44,8 +44,8 @@ pub(super) fn record(
     let (report, trace, capture) = replay(plan, prints, None)?;
     if report.hash != checked.hash {
         let plan = Arc::new(plan.clone());
-        let repeats_plainly = || prints.is_empty() && plain_hash(&plan) == Some(checked.hash);
-        return Err(capture.explain_difference(find_symptom(&trace, checked), &repeats_plainly));
+        let replay = || repeats_plainly(&plan, checked, prints);
+        return Err(capture.explain_difference(find_symptom(&trace, checked), &replay));
     }
     finish(&trace, capture)
 }

@@ -258,22 +258,25 @@ impl Capture {
 
     /// Returns the reason why the recorded replay differs from the run.
     ///
-    /// `repeats_plainly` replays the run without recorders, and returns whether it is identical.
-    /// If so, the program is not at fault. `symptom` completes "The recorder …".
+    /// `repeats_plainly` replays the run without recorders, and returns whether it is identical,
+    /// or why it cannot tell. `symptom` completes "The recorder …".
     pub fn explain_difference(
         &self,
         symptom: Option<String>,
-        repeats_plainly: &dyn Fn() -> bool,
+        repeats_plainly: &dyn Fn() -> Result<bool, String>,
     ) -> RecordingError {
         if let Some(error) = &self.error {
             return error.clone();
         }
-        if !repeats_plainly() {
-            return RecordingError::Diverged;
-        }
 
         let stop = self.stop_reason.as_ref().map(|reason| format!("stopped: {reason}"));
-        RecordingError::Disturbed(symptom.or(stop).or_else(|| self.limits.first().cloned()))
+        match repeats_plainly() {
+            Ok(true) => {
+                RecordingError::Disturbed(symptom.or(stop).or_else(|| self.limits.first().cloned()))
+            }
+            Ok(false) => RecordingError::Diverged,
+            Err(why) => RecordingError::Failed(why),
+        }
     }
 
     pub(super) fn check(&self) -> Result<(), RecordingError> {

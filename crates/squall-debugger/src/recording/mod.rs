@@ -221,8 +221,7 @@ impl fmt::Display for RecordingError {
                 "only Go source, and scripts that run on Python or Node.js, can be recorded"
             }
             Self::Diverged => {
-                "a replay differs from the run; the program has changed or is not deterministic, \
-                 or another version of squall made the run"
+                "a replay differs from the run, even without the recorder; run the test again"
             }
             Self::Disturbed(None) => "the recorder disturbed the run, which repeats without it",
             Self::Disturbed(Some(why)) => {

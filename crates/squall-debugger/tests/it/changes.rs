@@ -100,8 +100,13 @@ fn a_limit_of_the_recorder_is_named_once() {
 
     // The program is blamed only if a plain replay differs too.
     assert_eq!(
-        limited().explain_difference(None, &|| true).to_string(),
+        limited().explain_difference(None, &|| Ok(true)).to_string(),
         "the run repeats only without the recorder, which omits a large list"
     );
-    assert_eq!(limited().explain_difference(None, &|| false), RecordingError::Diverged);
+    assert_eq!(limited().explain_difference(None, &|| Ok(false)), RecordingError::Diverged);
+    let interrupted = || Err("the replay was interrupted".to_owned());
+    assert_eq!(
+        limited().explain_difference(None, &interrupted).to_string(),
+        "the replay was interrupted"
+    );
 }
