@@ -349,6 +349,8 @@ impl Cluster {
         self.connector.finish_sdk(&mut observations);
         observations.findings.extend(mailboxes.iter().flat_map(Mailbox::take_findings));
         observations.marks.extend(self.connector.assertions.take_marks());
+        let stall_ms = u64::try_from(stall.get().as_millis()).unwrap_or(u64::MAX);
+        self.connector.errors.record_stall(stall_ms);
         self.connector.errors.report(&config, &self.followers, &mut observations);
         if let count @ 1.. = self.connector.restarts.count.get() {
             observations.marks.push((real::RESTARTS.to_owned(), count));
@@ -360,9 +362,9 @@ impl Cluster {
             .into_iter()
             .chain(config.leader.missed_event_ids());
         observations.marks.extend(idle.map(|id| (format!("{}{id}", real::IDLE_FAULT_PREFIX), 1)));
-        let stall_ms =
-            u64::try_from(stall.get().as_millis()).ok().filter(|_| stall.get() >= STALL_THRESHOLD);
-        observations.marks.extend(stall_ms.map(|ms| (real::STALL_MS.to_owned(), ms)));
+        if stall.get() >= STALL_THRESHOLD {
+            observations.marks.push((real::STALL_MS.to_owned(), stall_ms));
+        }
         observations.failure =
             self.connector.machines.simulation().and_then(|it| simulation_failure(it));
         observations.digest = self.connector.machines.simulation().map(|it| it.digest());

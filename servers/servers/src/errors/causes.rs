@@ -9,7 +9,7 @@
 use squall_collections::{SortedMap, sort};
 use squall_world::exception::stack_traces::{Scope, StackTrace};
 
-use super::{FailedRequest, FailureKind, LOG_DELAY_MS, Record};
+use super::{FailedRequest, FailureKind, Record};
 
 /// Without a warm-up, the nodes behind the application may need this long to start.
 const STARTUP_MS: u64 = 5_000;
@@ -75,8 +75,8 @@ impl ApplicationError<'_> {
 
 impl FailedRequest {
     /// Returns whether this request may have caused a trace.
-    fn may_explain(&self, trace: &StackTrace) -> bool {
-        let is_timely = (self.sent_ms..=self.ended_ms + LOG_DELAY_MS).contains(&trace.time_ms);
+    fn may_explain(&self, trace: &StackTrace, log_delay_ms: u64) -> bool {
+        let is_timely = (self.sent_ms..=self.ended_ms + log_delay_ms).contains(&trace.time_ms);
         is_timely
             && match self.kind {
                 FailureKind::Other => trace.scope != Scope::Unknown,
@@ -87,7 +87,7 @@ impl FailedRequest {
 
 /// Returns the errors of a run. Those with a trace come first, and otherwise the earliest ones.
 pub(super) fn find_errors(record: &Record, has_warmed_up: bool) -> Vec<ApplicationError<'_>> {
-    let mut traces = collect_traces(record);
+    let (mut traces, log_delay_ms) = (collect_traces(record), record.log_delay_ms());
     let statuses = record.failures.iter().filter(|failure| failure.status.is_some()).count();
     let is_unhandled = |trace: &StackTrace| {
         trace.scope != Scope::Unknown && !is_harmless(record, trace, has_warmed_up)
@@ -99,7 +99,7 @@ pub(super) fn find_errors(record: &Record, has_warmed_up: bool) -> Vec<Applicati
     let (answered, unanswered): (Vec<_>, Vec<_>) =
         record.failures.iter().rev().partition(|failure| failure.status.is_some());
     for request in answered.into_iter().chain(unanswered) {
-        let paired = take_trace(&mut traces, request, statuses);
+        let paired = take_trace(&mut traces, request, statuses, log_delay_ms);
         let node = paired.map_or(request.node, |(node, _)| node);
         let trace = paired.map(|(_, trace)| trace);
         let is_error = match request.kind {
@@ -117,7 +117,7 @@ pub(super) fn find_errors(record: &Record, has_warmed_up: bool) -> Vec<Applicati
     // One response can leave a trace in each service that it passes through.
     let reported: Vec<_> = errors.iter().filter_map(|error| error.request).collect();
     for LoggedTrace { node, trace, .. } in traces.into_iter().filter(|logged| !logged.is_paired) {
-        let is_excused = || excused.iter().any(|request| request.may_explain(trace));
+        let is_excused = || excused.iter().any(|request| request.may_explain(trace, log_delay_ms));
         let is_repeated = || trace.is_interleaved && !reported.is_empty();
         if is_unhandled(trace) && !is_excused() && !is_repeated() {
             errors.push(ApplicationError { node, request: None, trace: Some(trace) });
@@ -176,16 +176,17 @@ fn take_trace<'r>(
     traces: &mut [LoggedTrace<'r>],
     request: &FailedRequest,
     statuses: usize,
+    log_delay_ms: u64,
 ) -> Option<(usize, &'r StackTrace)> {
     let start = traces.partition_point(|logged| logged.trace.time_ms < request.sent_ms);
     let end =
-        traces.partition_point(|logged| logged.trace.time_ms <= request.ended_ms + LOG_DELAY_MS);
+        traces.partition_point(|logged| logged.trace.time_ms <= request.ended_ms + log_delay_ms);
     let path = request.status.as_ref().map(|status| &status.path);
 
     // An exception that is far more frequent than the failures is one that the application handles.
     let is_candidate = |logged: &&mut LoggedTrace<'r>| {
         let is_routine = logged.trace.scope == Scope::Unknown && logged.frequency > 2 * statuses;
-        !logged.is_paired && !is_routine && request.may_explain(logged.trace)
+        !logged.is_paired && !is_routine && request.may_explain(logged.trace, log_delay_ms)
     };
     let fit = |logged: &&mut LoggedTrace<'r>| {
         (
@@ -219,7 +220,7 @@ fn is_harmless(record: &Record, trace: &StackTrace, has_warmed_up: bool) -> bool
     }
 
     // A connection without a request has had the same effect when the ports were probed.
-    let recently = trace.time_ms.saturating_sub(LOG_DELAY_MS)..=trace.time_ms;
+    let recently = trace.time_ms.saturating_sub(record.log_delay_ms())..=trace.time_ms;
     let follows_disconnect = record.disconnects_ms.iter().any(|ms| recently.contains(ms));
     if follows_disconnect && record.boot_exceptions.contains(&exception_name(trace)) {
         return true;

@@ -39,7 +39,7 @@ use crate::runtime::{Observations, RuntimeConfig};
 const RECORDS_MAX: usize = 10_000;
 /// Maximum number of distinct errors that are reported. Further ones are dropped.
 const ERRORS_MAX: usize = 100;
-/// The longest time between an event and the reading of its stack trace.
+/// The longest time between an event and the reading of its stack trace, unless squall stalls.
 const LOG_DELAY_MS: u64 = 250;
 /// The title of the page with which Django responds if it does not show the exception.
 const DJANGO_ERROR_TITLE: &str = "Server Error (500)";
@@ -61,6 +61,8 @@ pub(crate) struct ErrorWatch {
 struct Record {
     load_started_at: Option<Instant>,
     has_ended: bool,
+    /// The longest time for which squall could not read the logs, because the computer was busy.
+    stall_ms: u64,
     /// The log of each node.
     logs: Vec<StackTraceScanner>,
     /// The names of the exceptions that were logged before the load.
@@ -135,6 +137,10 @@ impl Record {
             sent_ms: self.ms_at(submission.at),
             ended_ms: self.now_ms(),
         }
+    }
+
+    const fn log_delay_ms(&self) -> u64 {
+        LOG_DELAY_MS.saturating_add(self.stall_ms)
     }
 
     const fn is_watching(&self) -> bool {
@@ -253,6 +259,10 @@ impl ErrorWatch {
             let since_ms = record.now_ms().saturating_sub(LOG_DELAY_MS);
             record.logs[node].record_crash(since_ms);
         }
+    }
+
+    pub(crate) fn record_stall(&self, stall_ms: u64) {
+        self.record.borrow_mut().stall_ms = stall_ms;
     }
 
     pub(crate) fn record_disconnect(&self) {
