@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -71,7 +72,7 @@ func (c *LeaderClient) send(ctx context.Context, leader string, op Operation) Re
 }
 
 func (c *LeaderClient) findLeader(ctx context.Context) (string, bool) {
-	if cluster.Contains(c.nodes, c.self) && c.local.node.IsLeader() {
+	if slices.Contains(c.nodes, c.self) && c.local.node.IsLeader() {
 		return c.self, true
 	}
 	if leader := c.recentLeader(); leader != "" {

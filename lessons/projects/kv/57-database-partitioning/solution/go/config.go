@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"server/cluster"
@@ -41,7 +42,7 @@ func LoadConfig() (*Config, error) {
 	}
 
 	for _, shard := range c.Shards {
-		if cluster.Contains(shard.Members, c.ID) {
+		if slices.Contains(shard.Members, c.ID) {
 			c.Home = shard
 			return c, nil
 		}
@@ -79,7 +80,7 @@ func (c *Config) parseGroup(field string) (shard string, nodes []string, err err
 	shard, list, _ := strings.Cut(field, "=")
 	nodes = strings.Split(list, ",")
 	for _, name := range nodes {
-		if !cluster.Contains(c.Names, name) {
+		if !slices.Contains(c.Names, name) {
 			return "", nil, fmt.Errorf("%q names a node that is not in PEERS", field)
 		}
 	}

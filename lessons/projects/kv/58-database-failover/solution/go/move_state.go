@@ -7,7 +7,7 @@
 
 package main
 
-import "sort"
+import "slices"
 
 const (
 	// parcelBytes is the size at which a parcel is full. Its last item may exceed that.
@@ -132,6 +132,6 @@ func keysInSlots[V any](items map[string]V, slots *SlotSet) []string {
 			keys = append(keys, key)
 		}
 	}
-	sort.Strings(keys)
+	slices.Sort(keys)
 	return keys
 }

@@ -3,8 +3,9 @@
 package main
 
 import (
+	"cmp"
 	"context"
-	"sort"
+	"slices"
 	"strconv"
 )
 
@@ -89,7 +90,7 @@ func (t *SessionTable) oldestFirst() []Session {
 	for _, session := range t.ByClient {
 		sessions = append(sessions, session)
 	}
-	sort.Slice(sessions, func(i, j int) bool { return sessions[i].Used < sessions[j].Used })
+	slices.SortFunc(sessions, func(a, b Session) int { return cmp.Compare(a.Used, b.Used) })
 	return sessions
 }
 

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -53,7 +54,7 @@ func LoadConfig() (*Config, error) {
 	}
 
 	for _, shard := range c.Shards {
-		if cluster.Contains(shard.Nodes, c.ID) {
+		if slices.Contains(shard.Nodes, c.ID) {
 			c.Home = shard
 			return c, nil
 		}
@@ -78,7 +79,7 @@ func (c *Config) parseShards(text string) error {
 		if err != nil {
 			return err
 		}
-		nodes := append([]string(nil), members...)
+		nodes := slices.Clone(members)
 		c.Shards = append(c.Shards, &Shard{Name: name, Members: members, Nodes: nodes})
 	}
 
@@ -108,7 +109,7 @@ func (c *Config) parseGroup(field string) (shard string, nodes []string, err err
 	shard, list, _ := strings.Cut(field, "=")
 	nodes = strings.Split(list, ",")
 	for _, name := range nodes {
-		if !cluster.Contains(c.Names, name) {
+		if !slices.Contains(c.Names, name) {
 			return "", nil, fmt.Errorf("%q names a node that is not in PEERS", field)
 		}
 	}

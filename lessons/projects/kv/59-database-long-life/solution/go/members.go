@@ -5,8 +5,8 @@ package main
 import (
 	"context"
 	"errors"
+	"slices"
 
-	"server/cluster"
 	"server/replica"
 )
 
@@ -29,7 +29,7 @@ func (d *Database) changeMember(ctx context.Context, shardName string, change Me
 	if shard == nil {
 		return encodeError("unknown shard")
 	}
-	if !cluster.Contains(shard.Nodes, change.Name) {
+	if !slices.Contains(shard.Nodes, change.Name) {
 		return encodeError("neither SHARDS nor SPARES lists that node for the shard")
 	}
 	return d.router.SendTo(ctx, shard, Operation{ChangeMember: &change}).clientReply()

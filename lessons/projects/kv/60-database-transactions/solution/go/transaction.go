@@ -3,12 +3,12 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
-	"sort"
+	"math/rand/v2"
+	"slices"
 	"time"
-
-	"server/cluster"
 )
 
 // finishTimeout limits the release of a transaction's locks. After it, recovery releases them.
@@ -51,18 +51,18 @@ func (d *Database) transact(ctx context.Context, keys []string, body Body) []byt
 func newTransaction(keys []string) Transaction {
 	var distinct []string
 	for _, key := range keys {
-		if !cluster.Contains(distinct, key) {
+		if !slices.Contains(distinct, key) {
 			distinct = append(distinct, key)
 		}
 	}
 
 	// Sorting by slot lets one request lock all keys in a shard's range.
-	sort.Strings(distinct)
-	sort.SliceStable(distinct, func(i, j int) bool {
-		return keySlot(distinct[i]) < keySlot(distinct[j])
+	slices.Sort(distinct)
+	slices.SortStableFunc(distinct, func(a, b string) int {
+		return cmp.Compare(keySlot(a), keySlot(b))
 	})
 
-	transaction := Transaction{ID: fmt.Sprintf("%016x%016x", cluster.Random(), cluster.Random())}
+	transaction := Transaction{ID: fmt.Sprintf("%016x%016x", rand.Uint64(), rand.Uint64())}
 	for _, key := range distinct {
 		transaction.Keys = append(transaction.Keys, []byte(key))
 	}

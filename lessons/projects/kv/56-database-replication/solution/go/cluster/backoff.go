@@ -2,9 +2,7 @@ package cluster
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
-	"log"
+	"math/rand/v2"
 	"time"
 )
 
@@ -40,14 +38,5 @@ func (b *Backoff) Wait(ctx context.Context) bool {
 
 // Jitter returns a random duration between base and twice that.
 func Jitter(base time.Duration) time.Duration {
-	return base + time.Duration(Random()%uint64(base))
-}
-
-// Random returns 64 random bits. Before Go 1.20, math/rand has the same seed in every process.
-func Random() uint64 {
-	var bits [8]byte
-	if _, err := rand.Read(bits[:]); err != nil {
-		log.Fatalf("cannot read random bytes: %v", err)
-	}
-	return binary.BigEndian.Uint64(bits[:])
+	return base + rand.N(base)
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"strings"
 )
 
@@ -38,7 +39,7 @@ func LoadConfig(defaultPort string) (Config, error) {
 		config.Addresses[name] = address
 	}
 
-	if !Contains(config.Names, config.ID) {
+	if !slices.Contains(config.Names, config.ID) {
 		return Config{}, fmt.Errorf("PEERS does not list this node, %s", config.ID)
 	}
 	return config, nil
@@ -50,14 +51,4 @@ func Getenv(name, fallback string) string {
 		return value
 	}
 	return fallback
-}
-
-// Contains reports whether name is one of the names.
-func Contains(names []string, name string) bool {
-	for _, candidate := range names {
-		if candidate == name {
-			return true
-		}
-	}
-	return false
 }

@@ -46,11 +46,7 @@ func (n *Node) AppendEntries(request AppendRequest) (AppendResponse, error) {
 	}
 
 	// Entries beyond this request may be left over from another leader, so they must not commit.
-	index := previous + uint64(len(request.Entries))
-	if index > request.LeaderCommit {
-		index = request.LeaderCommit
-	}
-	n.commit(index)
+	n.commit(min(previous+uint64(len(request.Entries)), request.LeaderCommit))
 	return AppendResponse{Term: n.currentTerm, Success: true}, nil
 }
 

@@ -4,6 +4,7 @@ package replica
 
 import (
 	"log"
+	"slices"
 
 	"server/disk"
 )
@@ -63,7 +64,7 @@ func (l *Log) compact(snapshot *Snapshot) {
 	if l.has(snapshot.LastIndex, snapshot.LastTerm) {
 		// The later entries may have been acknowledged, so they stay. Those since the previous
 		// snapshot stay in memory, for followers that are only slightly behind.
-		l.entries = append([]Entry(nil), l.entries[l.snapshot.LastIndex-l.baseIndex():]...)
+		l.entries = slices.Clone(l.entries[l.snapshot.LastIndex-l.baseIndex():])
 		l.snapshot = snapshot
 		for len(l.changes) > 0 && l.changes[0].Index <= snapshot.LastIndex {
 			l.changes = l.changes[1:]

@@ -6,8 +6,7 @@ package replica
 import (
 	"context"
 	"errors"
-
-	"server/cluster"
+	"slices"
 )
 
 // ErrLastMember means that a removal would leave no member.
@@ -35,7 +34,7 @@ func (n *Node) AddMember(ctx context.Context, name string) error {
 	}
 	defer n.endChange(lead)
 
-	if cluster.Contains(n.members(), name) {
+	if slices.Contains(n.members(), name) {
 		return nil
 	}
 
@@ -102,7 +101,7 @@ func (n *Node) beginChange(ctx context.Context) (*leadership, error) {
 func (n *Node) endChange(lead *leadership) {
 	lead.changing = false
 	for name := range lead.followers {
-		if !cluster.Contains(n.members(), name) {
+		if !slices.Contains(n.members(), name) {
 			delete(lead.followers, name)
 		}
 	}
@@ -129,8 +128,8 @@ func (n *Node) members() []string {
 // mayLead reports whether this node is a member, or its removal is not known to be committed. Until
 // then, it may be the only node whose log can win an election.
 func (n *Node) mayLead() bool {
-	return cluster.Contains(n.members(), n.config.ID) ||
-		cluster.Contains(n.log.membersAt(n.commitIndex), n.config.ID)
+	return slices.Contains(n.members(), n.config.ID) ||
+		slices.Contains(n.log.membersAt(n.commitIndex), n.config.ID)
 }
 
 // membersAt returns the configuration at an index, which must not precede the snapshot.

@@ -7,7 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand"
+	"math/rand/v2"
 	"sync"
 	"time"
 )
@@ -29,12 +29,11 @@ type Client struct {
 	mu         sync.Mutex // Guards the fields below.
 	session    string     // Empty while no session is open.
 	lastNumber uint64
-	random     *rand.Rand // Before Go 1.20, the global source has the same seed in every process.
 }
 
 // NewClient returns a client whose calls share the connection.
 func NewClient(connection *Connection) *Client {
-	return &Client{connection: connection, random: rand.New(rand.NewSource(time.Now().UnixNano()))}
+	return &Client{connection: connection}
 }
 
 // Call runs an idempotent method. It encodes params, a struct or a map, and decodes the result into
@@ -160,12 +159,8 @@ func (c *Client) attempt(
 
 // pause waits for a random time up to backoff, which adds jitter, or until ctx is done.
 func (c *Client) pause(ctx context.Context, backoff time.Duration) {
-	c.mu.Lock()
-	duration := time.Duration(c.random.Int63n(int64(backoff)))
-	c.mu.Unlock()
-
 	select {
-	case <-time.After(duration):
+	case <-time.After(rand.N(backoff)):
 	case <-ctx.Done():
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"strconv"
 	"strings"
@@ -49,7 +50,7 @@ func NewDatabase(addresses []string) *Database {
 	// Random names keep a restarted server from reusing the numbers of its earlier commands.
 	sessions := make(chan *session, sessionsMax)
 	for i := 0; i < sessionsMax; i++ {
-		sessions <- &session{client: fmt.Sprintf("files-%016x", cluster.Random())}
+		sessions <- &session{client: fmt.Sprintf("files-%016x", rand.Uint64())}
 	}
 	return &Database{addresses: addresses, sessions: sessions}
 }

@@ -70,11 +70,7 @@ func (h *Handler) upload(w http.ResponseWriter, r *http.Request, key string) err
 	position := h.ring.RandomPosition()
 	metadata := Metadata{Size: r.ContentLength}
 	for rest := metadata.Size; rest > 0; rest -= chunkBytes {
-		size := rest
-		if size > chunkBytes {
-			size = chunkBytes
-		}
-		data := make([]byte, size)
+		data := make([]byte, min(rest, chunkBytes))
 		if _, err := io.ReadFull(r.Body, data); err != nil {
 			http.Error(w, "the body is incomplete", http.StatusBadRequest)
 			return nil

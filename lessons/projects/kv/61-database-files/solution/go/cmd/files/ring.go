@@ -3,7 +3,8 @@ package main
 import (
 	"context"
 	"fmt"
-	"sort"
+	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -35,8 +36,8 @@ type Ring struct {
 
 // NewRing returns a ring that uses local for this server's chunks.
 func NewRing(config cluster.Config, local *ChunkStore) *Ring {
-	names := append([]string(nil), config.Names...)
-	sort.Strings(names)
+	names := slices.Clone(config.Names)
+	slices.Sort(names)
 	return &Ring{
 		self:     config.ID,
 		names:    names,
@@ -48,7 +49,7 @@ func NewRing(config cluster.Config, local *ChunkStore) *Ring {
 
 // RandomPosition returns the position for the first chunk of a file.
 func (r *Ring) RandomPosition() int {
-	return int(cluster.Random() % uint64(len(r.names)))
+	return rand.IntN(len(r.names))
 }
 
 // NextPosition returns the position that follows another one.
