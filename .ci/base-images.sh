@@ -26,7 +26,7 @@ import() {
 }
 
 python_image() {
-  local root=$dir/python:3.12-slim python=/usr/bin/python3 manifest
+  local root=$dir/python:3.15-slim python=/usr/bin/python3 manifest
   python3 -m pip install --quiet --target "$root/opt/pip" pip
   for manifest in "${starters[@]/%//python/requirements.txt}"; do
     PYTHONPATH=$root/opt/pip "$python" -m pip download --quiet --dest "$root/opt/wheels" \
@@ -37,7 +37,7 @@ python_image() {
   printf '#!/bin/sh\nPYTHONPATH=/opt/pip exec python -m pip "$@"\n' >"$root/usr/local/bin/pip"
   chmod +x "$root/usr/local/bin/pip"
   # The wheels and squall need these libraries, but Python itself does not.
-  import python:3.12-slim 'PIP_NO_INDEX=1 PIP_FIND_LINKS=/opt/wheels PIP_BREAK_SYSTEM_PACKAGES=1' \
+  import python:3.15-slim 'PIP_NO_INDEX=1 PIP_FIND_LINKS=/opt/wheels PIP_BREAK_SYSTEM_PACKAGES=1' \
     "$python" "$("$python" -c 'import os; print(os.path.dirname(os.__file__))')" \
     /lib/*-linux-gnu/lib{pthread.so.0,dl.so.2,rt.so.1,gcc_s.so.1,stdc++.so.6}
 }

@@ -40,11 +40,11 @@ jobs:
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 90
     steps:
-      - uses: actions/checkout@v5
-      - uses: actions/setup-python@v6
+      - uses: actions/checkout@v7
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.12"
-      - uses: actions/setup-node@v5
+      - uses: actions/setup-node@v7
         with:
           node-version: 26
       - name: Install the pinned Rust
@@ -55,7 +55,7 @@ jobs:
       - run: pip install --requirement .ci/release-tools.txt
       - run: cargo xtask dist --target ${{ matrix.target }} --out dist
       - run: .ci/packages.sh dist
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: squall-packages-${{ matrix.target }}
           path: dist
@@ -83,7 +83,7 @@ jobs:
       BINARY: ${{ matrix.binary }}
       PLATFORM: ${{ matrix.platform }}
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
       - name: Build the image
         run: |
           docker build --tag "$IMAGE" --file "$DOCKERFILE" \
@@ -102,7 +102,7 @@ jobs:
           test "$commit" = "(${GITHUB_SHA:0:7})"
           mkdir dist
           docker save "$IMAGE" | gzip >"dist/$IMAGE-$version-$PLATFORM-image.tgz"
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: ${{ matrix.image }}-image-${{ matrix.platform }}
           path: dist
@@ -119,7 +119,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           pattern: squall-*
           path: dist

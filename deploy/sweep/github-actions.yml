@@ -19,7 +19,7 @@ jobs:
         run: |
           : "${SQUALL_GIT_URL:?set this repository variable to the URL of your copy of squall}"
           cargo install --locked --git "$SQUALL_GIT_URL" --root . squall
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: squall
           path: bin/squall
@@ -35,8 +35,8 @@ jobs:
         index: [0, 1, 2, 3, 4, 5, 6, 7]
     steps:
       # Provides the programs for --bin.
-      - uses: actions/checkout@v5
-      - uses: actions/download-artifact@v5
+      - uses: actions/checkout@v7
+      - uses: actions/download-artifact@v8
         with:
           name: squall
           path: ${{ runner.temp }}
@@ -56,7 +56,7 @@ jobs:
           esac
       # The upload follows links such as `latest`, and would store copies of their targets.
       - run: find "$RUNNER_TEMP/store" -type l -delete
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: shard-${{ matrix.index }}
           path: ${{ runner.temp }}/store
@@ -69,17 +69,17 @@ jobs:
     if: ${{ !cancelled() }}
     runs-on: ubuntu-24.04
     steps:
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           name: squall
-      - uses: actions/download-artifact@v5
+      - uses: actions/download-artifact@v8
         with:
           pattern: shard-*
           path: shards
       - run: chmod +x squall
       - run: ./squall merge shards --junit sweep.xml
       - if: ${{ !cancelled() }}
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: report
           path: |

@@ -174,13 +174,17 @@ const PACKAGE_JSON: &str = r#"{
   "type": "module",
   "engines": { "node": ">=26" },
   "scripts": { "build": "tsc && chmod +x node.js" },
-  "devDependencies": { "@types/node": "^26", "typescript": "^7" }
+  "devDependencies": { "@types/node": "^26", "typescript": "^7.1" }
 }
 "#;
 
 const TSCONFIG: &str = r#"{
   "compilerOptions": {
-    "target": "es2024",
+    "target": "es2025",
+    "lib": [
+      "es2025", "es2026.array", "es2026.collection", "es2026.error", "es2026.iterator",
+      "es2026.json", "es2026.typedarrays", "esnext.date", "esnext.disposable", "esnext.temporal"
+    ],
     "module": "nodenext",
     "strict": true,
     "noImplicitAny": false,

@@ -6,6 +6,9 @@ import { unavailable } from "../messages.js";
 export const internals = Reflect.get(globalThis, Symbol.for("squall.internals"));
 export const { callHost } = internals;
 
+/** The key under which `node:fs` has its binding. */
+export const BINDING = Symbol.for("squall.binding");
+
 export const STDIN = 0;
 export const STDOUT = 1;
 export const STDERR = 2;

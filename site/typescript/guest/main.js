@@ -20,9 +20,15 @@ const MISSING_EXPORT = /^Could not find export '(.*)' in module '(.*)'/;
 const modules = new Map();
 let hasMainFinished = false;
 
+/** @param {string} specifier @param {string} parent */
+function resolveRelative(specifier, parent) {
+  const joined = parent.slice(0, parent.lastIndexOf("/") + 1) + specifier;
+  return joined.replace("/./", "/").replace(/[^/]+\/\.\.\//, "");
+}
+
 /** Loads a built-in module or one of squall's hooks. @param {string} specifier */
 function requireModule(specifier, parent = "") {
-  const path = specifier.replace(/^\.\//, parent.slice(0, parent.lastIndexOf("/") + 1));
+  const path = specifier.startsWith(".") ? resolveRelative(specifier, parent) : specifier;
   const id = /^(\/|node:)/.test(path) ? path : `node:${path}`;
 
   if (!modules.has(id)) {

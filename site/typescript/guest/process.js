@@ -2,7 +2,15 @@
 
 import { EventEmitter } from "events";
 import { format } from "./console.js";
-import { addUnsupported, internals, print, STDERR, terminate } from "./internals.js";
+import {
+  addUnsupported,
+  BINDING,
+  internals,
+  print,
+  STDERR,
+  terminate,
+  unsupported,
+} from "./internals.js";
 
 /** The oldest version that runs TypeScript. */
 const NODE_VERSION = "26.1.0";
@@ -26,6 +34,9 @@ export const process = Object.assign(new EventEmitter(), {
   cwd: () => "/",
   uptime: () => performance.now() / 1000,
   hrtime: Object.assign(hrtime, { bigint: () => BigInt(Math.round(performance.now() * 1e6)) }),
+  /** squall's hooks ask for the binding of `fs`. @param {string} name */
+  binding: (name) =>
+    name === "fs" ? internals.require("fs")[BINDING] : unsupported(`process.binding("${name}")`),
   /** @param {unknown} warning */
   emitWarning: (warning) => print(STDERR, `Warning: ${warning}\n`),
 });

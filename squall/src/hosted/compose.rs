@@ -11,7 +11,7 @@ use crate::hosted::{PEER_PORT, PORT, Program};
 
 /// The image and the interpreter for each type of script.
 const SCRIPT_RUNTIMES: &[(&[&str], &str, &str)] = &[
-    (&["py"], "python:3.12-slim", "python3"),
+    (&["py"], "python:3.15-slim", "python3"),
     (&["js", "cjs", "mjs", "ts", "mts"], "node:26-slim", "node"),
 ];
 /// The image for any other program, which must be a Linux executable.

@@ -120,7 +120,7 @@ fn every_typescript_starter_compiles_and_runs() {
     assert!(run_shell_command("npm run build", &shell.path("kafka")));
     let ended = run(&shell, &format!("test -w kafka --bin kafka/node.js {LOAD}"));
     ended.assert_code(0).assert_last_line(HELD);
-    let flags = "--noEmit --strict --noImplicitAny false --target es2024 --module nodenext";
+    let flags = "--noEmit --strict --noImplicitAny false --target es2025 --module nodenext";
     let types = "--types node --typeRoots kafka/node_modules/@types";
     let all = format!("kafka/node_modules/.bin/tsc {flags} {types} */node.ts");
     assert!(run_shell_command(&all, &shell.path("")));

@@ -38,7 +38,7 @@ static TOOLCHAINS: [Toolchain; 4] = [
     Toolchain { image: "golang:1", manifest: "go.mod", tool: "go", install: None },
     Toolchain { image: "rust:1", manifest: "Cargo.toml", tool: "cargo", install: None },
     Toolchain {
-        image: "python:3.12-slim",
+        image: "python:3.15-slim",
         manifest: "requirements.txt",
         tool: "python3",
         install: Some("pip install --no-cache-dir -r requirements.txt"),

@@ -1,4 +1,4 @@
-FROM python:3.12-slim
+FROM python:3.15-slim
 WORKDIR /app
 # Install the libraries first, so that Docker caches this step while you edit your code.
 COPY requirements.txt .

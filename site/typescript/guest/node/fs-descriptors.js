@@ -1,4 +1,4 @@
-// Operations on open files. They are synchronous, and squall's hooks do not see them.
+// Operations on open files. They are synchronous, and squall's hooks see only `binding`.
 
 import {
   asBuffer,
@@ -38,7 +38,7 @@ export const constants = {
   S_IFREG: 0o100000,
 };
 
-const { O_APPEND, O_CREAT, O_EXCL, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = constants;
+const { O_APPEND, O_CREAT, O_EXCL, O_RDONLY, O_RDWR, O_SYNC, O_TRUNC, O_WRONLY } = constants;
 /** @type {Record<string, number>} */
 const ACCESS_FLAGS = {
   r: O_RDONLY,
@@ -47,6 +47,19 @@ const ACCESS_FLAGS = {
 };
 /** The index of each is its descriptor. */
 const STANDARD_PATHS = ["/dev/stdin", "/dev/stdout", "/dev/stderr"];
+
+/** The native functions of Node.js that squall's hooks wrap. */
+export const binding = {
+  kUsePromises: Symbol("promises"),
+  /** @param {string} path @param {number} flags @returns {number} */
+  open: (path, flags) => callHost("open", path, flags),
+  /** @param {number} fd */
+  fsync: (fd) => callHost("fsync", fd),
+  /** @param {number} fd @param {number} length */
+  ftruncate: (fd, length) => callHost("ftruncate", fd, length),
+  /** @param {string | number} file @param {string} text @param {number} flag */
+  writeFileUtf8: (file, text, flag) => writeFile(file, text, { flag }),
+};
 
 /** @param {unknown} path */
 export function toPath(path) {
@@ -67,13 +80,14 @@ export function toFd(fd) {
 }
 
 /** @param {string | number} flags */
-function parseFlags(flags) {
+export function parseFlags(flags) {
   if (typeof flags === "number") return flags;
   if (!/^(rs?|wx?|a[xs]?)\+?$/.test(flags)) {
     throw new TypeError(`The argument 'flags' is invalid. Received '${flags}'`);
   }
 
-  const bits = ACCESS_FLAGS[flags[0]] | (flags.includes("x") ? O_EXCL : 0);
+  const extra = (flags.includes("x") ? O_EXCL : 0) | (flags.includes("s") ? O_SYNC : 0);
+  const bits = ACCESS_FLAGS[flags[0]] | extra;
   return flags.includes("+") ? (bits & ~O_WRONLY) | O_RDWR : bits;
 }
 
@@ -86,7 +100,7 @@ function toPosition(position) {
 /** @param {unknown} path @param {string | number} [flags] */
 export function open(path, flags) {
   const standardFd = STANDARD_PATHS.indexOf(toPath(path));
-  return standardFd >= 0 ? standardFd : callHost("open", toPath(path), parseFlags(flags ?? "r"));
+  return standardFd >= 0 ? standardFd : binding.open(toPath(path), parseFlags(flags ?? "r"));
 }
 
 /** @param {number} fd */
@@ -96,13 +110,13 @@ export function close(fd) {
 
 /** @param {number} fd */
 export function fsync(fd) {
-  callHost("fsync", toFd(fd));
+  binding.fsync(toFd(fd));
 }
 
 /** @param {number} fd */
 export function ftruncate(fd, length = 0) {
   if (!Number.isInteger(length)) throw invalidArgument("len", "an integer", length);
-  callHost("ftruncate", toFd(fd), Math.max(length, 0));
+  binding.ftruncate(toFd(fd), Math.max(length, 0));
 }
 
 /**

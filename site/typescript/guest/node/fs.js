@@ -3,7 +3,7 @@
 // squall's hooks replace functions of this module. They count on one function calling another
 // exactly where it does in Node.js, or else crash points and the sync log would differ.
 
-import { addUnsupported, checkCallback, internals, isUtf8 } from "../internals.js";
+import { addUnsupported, BINDING, checkCallback, internals, isUtf8 } from "../internals.js";
 import * as files from "./fs-descriptors.js";
 import { directoryOperations, exists, fstat } from "./fs-directories.js";
 
@@ -19,7 +19,7 @@ const { appendFile, close, constants, copyFile, fsync, ftruncate, open, read } =
 const { readFile, toOptions, truncate, write, writeFile, writev } = files;
 
 /** @type {Dynamic} */
-const fs = { constants, existsSync: exists, promises: { constants } };
+const fs = { constants, existsSync: exists, promises: { constants }, [BINDING]: files.binding };
 
 /** @type {Operations} */
 const OPERATIONS = {
@@ -40,18 +40,20 @@ const OPERATIONS = {
   writeFile: (file, data, options) => writeFile(file, data, options, fs),
 };
 
-/** Node.js handles UTF-8 text in one native call, which no hook sees. @type {Operations} */
+/** Node.js handles UTF-8 text in one native call, which ignores `flush`. @type {Operations} */
 const SYNC_VARIANTS = {
   appendFile: (file, data, options) =>
-    fs.writeFileSync(file, data, { flag: "a", ...toOptions(options) }),
+    fs.writeFileSync(file, data, { flag: "a", ...toOptions(options ?? "utf8") }),
 
   readFile: (file, options) =>
     readFile(file, options, isUtf8(toOptions(options).encoding) ? undefined : fs),
 
   writeFile(file, data, options) {
-    const { encoding = "utf8" } = toOptions(options);
+    // An object of options has no default encoding.
+    const { encoding, flag = "w" } = toOptions(options ?? "utf8");
     const isOneCall = typeof data === "string" && isUtf8(encoding);
-    writeFile(file, data, options, isOneCall ? undefined : fs);
+    if (isOneCall) files.binding.writeFileUtf8(file, data, files.parseFlags(flag));
+    else writeFile(file, data, options, fs);
   },
 };
 
@@ -72,11 +74,11 @@ const HANDLE_OPERATIONS = {
 /** @type {Operations} */
 const PROMISE_OPERATIONS = {
   ...directoryOperations,
-  appendFile,
+  appendFile: OPERATIONS.appendFile,
   copyFile,
   readFile,
   truncate,
-  writeFile,
+  writeFile: OPERATIONS.writeFile,
   open: (path, flags) => new FileHandle(open(path, flags)),
 };
 
