@@ -12,12 +12,18 @@
 
 group first
 tools linters node go clients browser
-steps format first-command tests slower-tests lesson-sample page-sample client-sample
-steps cluster-sample macos-sample project-types
+steps format first-command tests lesson-sample page-sample client-sample cluster-sample
+steps macos-sample project-types
 background lock-files python-style shell-style lua-style page-style clippy go-style go-recorder
-background node-recorder python-recorder origins macos-overlays
+background node-recorder python-recorder
 
 # ---- the tests and crates ----
+
+group more-tests
+tools node go
+builds test-build
+steps slower-tests
+background origins macos-overlays
 
 group slow-tests
 tools node clients postgres strace test-programs

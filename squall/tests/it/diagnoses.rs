@@ -32,6 +32,7 @@ fn an_endless_flood_is_reported_as_a_message_storm() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_handler_that_always_crashes_is_broken_and_shows_its_exception() {
     for workload in ["broadcast", "g-counter"] {
         let shell = python_starter(workload);

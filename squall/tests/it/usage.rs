@@ -111,6 +111,7 @@ const USAGE_ERRORS: &[(&str, i32, &[&str])] = &[
 ];
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn usage_errors_print_one_line_and_the_right_exit_code() {
     let shell = Shell::new();
     fs::write(shell.path("plain.py"), "print()\n").unwrap();

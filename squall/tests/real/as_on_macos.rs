@@ -58,6 +58,7 @@ fn assert_plain_node_syncs_only_in_real_time(name: &str, source: &str) {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn python_syncs_only_in_real_time() {
     assert_plain_node_syncs_only_in_real_time("set.py", include_str!("crash_order/set.py"));
 }
@@ -75,6 +76,7 @@ fn go_syncs_only_in_real_time() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_node_with_a_library_syncs_its_own_files_only_in_real_time() {
     let statement = "with open(os.environ['SQUALL_DATA'] + '/log', 'a') as file: os.fsync(file)";
     let shell = shell_with_library_node(statement);
@@ -82,6 +84,7 @@ fn a_node_with_a_library_syncs_its_own_files_only_in_real_time() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_handler_that_sleeps_breaks_a_latency_limit() {
     let shell = shell_with_library_node("time.sleep(1.5)");
     let test = format!("{ECHO} --time-limit 2 --rate 2 --assert latency-max<100");

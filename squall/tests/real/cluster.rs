@@ -14,6 +14,7 @@ const PARTITIONED: &str = "-w broadcast --node-count 5 --rate 10 --time-limit 3 
     --nemesis partition --nemesis-interval 1 --seed 1";
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn python_nodes_pass() {
     let (echo, broadcast) =
         (python_bin_flag("nodes/python/echo.py"), python_bin_flag("nodes/python/broadcast.py"));
@@ -26,6 +27,7 @@ fn python_nodes_pass() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn built_in_nodes_pass_as_processes() {
     let lines = [
         format!("test {FAULT_FREE} --bin squall -- node broadcast"),
@@ -44,6 +46,7 @@ fn built_in_nodes_pass_as_processes() {
 
 /// Arguments after `--` go to external programs, not to in-process nodes.
 #[test]
+#[ignore = "slow: several seconds"]
 fn python_and_built_in_nodes_interoperate() {
     let broadcast = python_bin_flag("nodes/python/broadcast.py");
     let lines = [
@@ -71,6 +74,7 @@ fn python_nodes_return_an_error_for_unserializable_responses() {
 /// The node is killed faster than it can start. An incarnation must not be blamed for responses
 /// that the previous one never sent.
 #[test]
+#[ignore = "slow: several seconds"]
 fn slow_starting_node_passes_under_kills() {
     let echo = python_bin_flag("nodes/python/echo.py");
     let shell = Shell::new();
@@ -133,6 +137,7 @@ fn wall_clock_seeds_run_sequentially_until_one_fails() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn log_stderr_shows_node_output() {
     let bin = python_bin_flag("tests/nodes/switch.py");
     let shell = Shell::new();

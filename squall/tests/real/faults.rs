@@ -242,6 +242,7 @@ fn inject_and_heal(stage: &mut FaultyCluster, fault: &str, struck: &[usize], ran
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn members_under_any_faults_lose_nothing_and_answer_every_request() {
     let mut stage = FaultyCluster::new();
     let seed = std::env::var("SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(1);
@@ -328,6 +329,7 @@ fn writes_are_refused_while_most_disks_are_full() {
 /// A value that does not fit even in the followers' reserved space blocks all later entries until
 /// the leader changes.
 #[test]
+#[ignore = "slow: several seconds"]
 fn oversized_value_does_not_prevent_freeing_space() {
     let stage = FaultyCluster::new();
     stage.cluster.wait_until_all_serve();

@@ -132,6 +132,7 @@ fn the_row_debug_runs_debug_and_a_small_terminal_ends_with_the_next_step() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_passing_replay_gives_its_result_first() {
     let shell = Shell::new();
     run(&shell, DEMO).assert_code(0);

@@ -35,6 +35,7 @@ fn member_summaries(agent: &Service) -> Vec<String> {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn agents_join_through_any_member_and_stream_crashes_and_departures() {
     let a = start_agent("a", None, "");
     let mut b = start_agent("b", Some(&a), "");
@@ -101,6 +102,7 @@ fn unsafe_and_unusable_flags_are_refused() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_local_group_takes_faults_from_the_terminal() {
     let shell = Shell::new();
     let line = "run gossip --port 0 --no-page --node-count 3";

@@ -152,6 +152,7 @@ fn a_skipped_rule_shows_in_the_check_the_progress_and_the_grades() {
 
 // Observations: skipped-lesson-test
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_submission_with_a_skipped_test_is_undecided() {
     let shell = Shell::new();
     let solution = shell.run("learn solution 1 --lang python --anyway").stdout;

@@ -262,6 +262,7 @@ fn a_crash_is_a_shrunk_node_error() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_program_with_its_own_clock_gets_real_time_runs() {
     let shell = Shell::new();
     let hunt =

@@ -184,6 +184,7 @@ fn check_case(case: &Case, bin: &str) {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn node_passes_without_its_bugs() {
     let bin = python_bin_flag("tests/nodes/switch.py");
     for_each_parallel(&[ECHO, UNIQUE_IDS, LIN_KV, PARTITIONED], |load| {

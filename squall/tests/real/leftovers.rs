@@ -57,6 +57,7 @@ fn killing_squall_leaves_nothing_behind() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn panic_is_reported_as_a_squall_bug_and_leaves_only_a_report() {
     // The World's thread panics at the time limit, while all nodes are still running.
     let line = command_with_children("--time-limit 6 --law-breaker panic");

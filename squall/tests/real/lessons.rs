@@ -178,6 +178,7 @@ fn the_first_sentence_names_the_cause_with_its_file_and_line() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn ctrl_c_keeps_the_stars_that_were_shown_and_blames_nobody() {
     let shell = Shell::new();
     shell.run("learn start 1 --lang python").assert_code(0);

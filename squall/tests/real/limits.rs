@@ -108,6 +108,7 @@ fn a_follower_forwards_a_transaction_that_repeats_long_scripts() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn time_that_passed_without_writes_survives_a_restart() {
     let mut cluster = Cluster::new_started(1);
     let wait_for_four_ticks_and_restart = |cluster: &mut Cluster| {

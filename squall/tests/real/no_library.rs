@@ -17,6 +17,7 @@ fn assert_workload_holds(build: &str, load: &str) {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn c_node_generates_unique_ids() {
     let load = "-w unique-ids --node-count 3 --rate 100 --time-limit 2 --recovery 0 \
         --nemesis partition,kill --nemesis-interval 1";
@@ -46,6 +47,7 @@ fn go_node_implements_a_counter() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn run_without_responses_never_passes() {
     let shell = Shell::new();
     let node = repo_path("tests/nodes/silent.py").canonicalize().unwrap();

@@ -63,6 +63,7 @@ def serve(msg):
 
 // Observations: hang
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_hunt_reports_a_node_that_waits_for_a_lost_message_forever() {
     let hunt = "hunt g-counter --bin ./node.py --nemesis partition --runs 8 --no-shrink --json";
     let stuck = forwarding_counter("None");

@@ -90,6 +90,7 @@ fn blocking_command_blocks_neither_the_page_nor_ctrl_c() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn exited_program_can_be_restarted() {
     let shell = Shell::new();
     shell.run("new python echo").assert_code(0);

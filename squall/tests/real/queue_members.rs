@@ -81,6 +81,7 @@ impl ClientView {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn queue_loses_no_tasks_when_killed_under_load() {
     let mut cluster = Cluster::for_system("queue", 3);
     (0..3).for_each(|at| cluster.start(at, ""));

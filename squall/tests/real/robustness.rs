@@ -490,6 +490,7 @@ fn swapped_peer_addresses_are_harmless() {
 /// The files of two members are deleted, but not those of the third. Its data may be valuable, so
 /// the other two must not start a new group without it.
 #[test]
+#[ignore = "slow: several seconds"]
 fn new_group_does_not_start_next_to_an_old_member() {
     let mut cluster = Cluster::new_started(3);
     (0..3).for_each(|at| drop(cluster.call(at, &[b"SET", b"k", b"precious"])));

@@ -197,6 +197,7 @@ fn subscribers_on_all_members_get_each_message_once_and_in_order() {
 
 /// With two of three members down, the survivor refuses reads unless the client accepts stale ones.
 #[test]
+#[ignore = "slow: several seconds"]
 fn member_without_a_quorum_serves_only_stale_reads() {
     for system in ["raft-kv", "store"] {
         let mut cluster = Cluster::for_system(system, 3);
@@ -229,6 +230,7 @@ fn member_without_a_quorum_serves_only_stale_reads() {
 
 /// A member that has just started has not yet heard from its peers or replayed its log.
 #[test]
+#[ignore = "slow: several seconds"]
 fn stale_reads_never_come_from_a_member_that_is_starting() {
     for system in ["raft-kv", "store"] {
         let mut cluster = Cluster::for_system(system, 3);
@@ -337,6 +339,7 @@ fn backup_restores_all_keys_into_another_store() {
 /// The member's groups have changed since the cluster was founded, so it must learn them from the
 /// other members.
 #[test]
+#[ignore = "slow: several seconds"]
 fn member_recovers_its_groups_after_losing_its_files() {
     let mut cluster = Cluster::for_system("store", 4);
     (0..4).for_each(|at| cluster.start(at, "--founders 3"));

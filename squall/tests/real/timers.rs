@@ -70,6 +70,7 @@ fn program_can_sleep_using_only_the_timer_service() {
 
 /// `n0` is killed and `n1` is paused while each is in a 1.5 s sleep.
 #[test]
+#[ignore = "slow: several seconds"]
 fn kill_cancels_timers_and_pause_delays_them() {
     let node = python_bin_flag(NODE);
     let shell = Shell::new();

@@ -83,6 +83,7 @@ fn hunt_only_tiny_runs(shell: &Shell, flags: &str) -> CommandOutput {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_stale_read_shrinks_to_one_lost_message_and_its_replay_passes_after_the_fix() {
     let shell = install_python(REGISTER);
     let found = finding(run(&shell, &format!("{HUNT} --runs 3 --nemesis drop")).assert_code(1));
@@ -102,6 +103,7 @@ fn a_stale_read_shrinks_to_one_lost_message_and_its_replay_passes_after_the_fix(
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_hunt_without_drop_delays_the_messages_that_never_arrive() {
     let shell = install_python(REGISTER);
     let found = finding(hunt_only_tiny_runs(&shell, "--runs 40 --nemesis delay").assert_code(1));

@@ -259,6 +259,7 @@ fn patch_node_to_spawn_thread(shell: &Shell) {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn late_thread_does_not_change_the_verdict() {
     let shell = Shell::new();
     shell.run("new python echo --dir .").assert_code(0);

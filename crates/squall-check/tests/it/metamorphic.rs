@@ -660,6 +660,7 @@ fn assert_verdict_preserved(family: &CheckerFixture) {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn every_checker_satisfies_the_metamorphic_relations() {
     let families = all_fixtures();
     for checker in CHECKERS {

@@ -421,6 +421,7 @@ proptest! {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn both_verdicts_and_all_classes_are_common() {
     let counts = RefCell::new((0, 0, BTreeSet::new()));
     let mut runner = proptest::test_runner::TestRunner::deterministic();

@@ -51,6 +51,7 @@ fn write_random(store: &mut Store<MemoryDevice>, random: &mut Random, number: u6
 /// Runs several incarnations whose syncs may fail, and which may be killed before or after a sync.
 /// All data covered by the last successful sync must survive a power loss.
 #[test]
+#[ignore = "slow: several seconds"]
 fn data_lost_by_a_failed_sync_is_rewritten_after_a_restart() {
     let mut failures = 0;
     for seed in 0..150 {

@@ -127,6 +127,7 @@ fn records_of_a_truncated_tail_never_reappear() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn segments_after_a_lost_one_are_discarded() {
     let (mut shorter, mut whole) = (0, 0);
     for key in 0..200 {

@@ -216,6 +216,7 @@ fn text_format_round_trip() {
 
 /// The cost of a bad line must not grow with the number of lines before it.
 #[test]
+#[ignore = "slow: several seconds"]
 fn large_file_with_many_bad_lines_is_read_quickly() {
     const LINES: usize = 100_000;
     let is_bad = |line: &usize| line % 100 == 50;

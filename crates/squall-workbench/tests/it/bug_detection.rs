@@ -48,6 +48,7 @@ fn reads_without_write_back_are_detected() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn responses_sent_before_the_sync_are_detected() {
     // A kill must land within the millisecond that a sync takes and destroy the only copy. To make
     // that likely, use one node, many writes, frequent kills and a short client timeout.

@@ -14,6 +14,7 @@ use squall_world::{Bounds, Host, HostInput, LifecycleChange, Outputs, Progress};
 use crate::fixture::{generate_plan, run_and_trace, settings, with_faults};
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn double_runs_do_not_differ() {
     assert_deterministic(0..1);
 }
@@ -166,6 +167,7 @@ const ASYNC_NODES: [&str; 7] = [
 ];
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn whole_workbench_can_be_forked() {
     for node in NODES.iter().filter(|node| !ASYNC_NODES.contains(&node.name)) {
         let settings = with_faults(&["partition", "kill"], settings(node.name));

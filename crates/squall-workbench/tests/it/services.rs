@@ -23,6 +23,7 @@ fn service_events<'t>(
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn seq_kv_reads_are_stale_but_monotonic() {
     let mut stale_seeds = 0;
     for seed in 0..100 {

@@ -151,6 +151,7 @@ fn assert_slot_values_independent(node: &str) {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn values_appended_to_each_key_count_up_from_one() {
     let settings = Settings { rate_millionths: 500_000_000, ..settings("txn-list-append") };
     let (all, _) = run_and_collect_ops(&generate_plan(&settings, 7));

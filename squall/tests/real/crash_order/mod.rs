@@ -188,6 +188,7 @@ fn a_reply_can_overtake_a_write_that_is_not_awaited() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_synced_file_counts_as_data_although_it_is_named_like_a_debug_log() {
     let set = Set::new(&crate::languages::PYTHON);
     set.install("set.py", &set.shell.read("set.py").replace("\"log\"", "\"set.log\""));

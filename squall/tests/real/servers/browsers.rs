@@ -148,6 +148,7 @@ const HOME_PAGE: [(&str, &str); 3] = [
 ];
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_hunt_stops_if_reads_succeed_but_every_write_is_forbidden() {
     let edits = [("X-Csrf", "X-Wrong"), (r#" page = "/","#, "")];
     let shell = forum("plain", &[&HOME_PAGE[..], &edits].concat());

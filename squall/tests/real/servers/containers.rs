@@ -58,6 +58,7 @@ fn simulate(shell: &Shell) -> CommandOutput {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn services_run_in_their_images_and_cannot_leave_them() {
     for format in ["docker", "oci"] {
         let shell = project(format, FILE);

@@ -173,6 +173,7 @@ fn an_accepted_error_passes_and_is_listed() {
 
 // Observations: unlisted-status
 #[test]
+#[ignore = "slow: several seconds"]
 fn an_unlisted_status_is_inconclusive_until_the_mapping_gives_its_meaning() {
     let shell = forum("conflicts", "", "");
     let remedy = "add 409 = \"refused\" to the table http.reply";

@@ -109,6 +109,7 @@ fn a_browser_sends_the_headers_that_csrf_checks_need() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn an_endless_response_ends_with_an_error_that_names_the_limit() {
     let (shell, _) = run_with(&operation("export", "ask = 'POST /export'"));
     assert_unknown(&shell, "the response exceeds squall's limit of 64 MiB");

@@ -91,6 +91,7 @@ fn a_cluster_that_never_becomes_ready_is_an_error_with_a_story_and_a_saved_run()
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn in_real_time_a_cluster_that_never_becomes_ready_keeps_its_logs() {
     // On a busy machine, Python needs seconds to open its port.
     let shell = cluster("polls", "init_timeout = '10s'");
@@ -132,6 +133,7 @@ fn by_default_a_start_up_may_send_many_messages_but_not_the_same_ones() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_check_shows_what_running_servers_did_instead_of_calling_them_not_started() {
     for (behavior, problem) in [("polls", "never became ready"), ("loops", "message storm")] {
         let shell = session(behavior);

@@ -158,6 +158,7 @@ fn there_is_no_advice_about_messages_that_squall_cannot_see() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_connection_that_bypasses_the_proxies_makes_the_verdict_unknown() {
     let shell = example_shell();
     // The backups learn the primary's real port from a file.

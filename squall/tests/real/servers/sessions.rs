@@ -119,6 +119,7 @@ fn in_real_time_the_skipped_search_is_reported_and_remembered() {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_missing_sync_loses_data_without_the_layer_or_namespaces() {
     for (storage, is_lost) in [("unsynced", true), ("append", false)] {
         let (shell, file) = (project_shell(storage), "projects/set/s1-disk/lesson.toml");

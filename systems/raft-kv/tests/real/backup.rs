@@ -177,6 +177,7 @@ fn save_hash(expiry_times: &'static str) -> io::Result<u64> {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn a_hash_whose_fields_expire_is_refused_instead_of_losing_their_expiry() {
     let error = save_hash("*2\r\n:-1\r\n:1900000000000\r\n").unwrap_err();
     assert!(error.to_string().contains("\"cart\" has fields that expire"), "{error}");

@@ -199,6 +199,7 @@ fn run_forgeries(workload: &Workload, forgeries_max: usize) -> ForgeryResults {
 }
 
 #[test]
+#[ignore = "slow: several seconds"]
 fn one_forgery_of_each_field_is_caught() {
     assert_forgeries_detected(WORKLOADS.iter().copied().step_by(quick_or_thorough(4, 1)), 1);
 }
