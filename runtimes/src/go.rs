@@ -77,6 +77,7 @@ pub const RECORDER: &[File] = &embed!["go/recorder":
     "rewriter/known.go",
     "rewriter/main.go",
     "rewriter/patches.go",
+    "rewriter/patches.tsv",
     "rewriter/paths.go",
     "rewriter/pointers.go",
     "rewriter/prints.go",

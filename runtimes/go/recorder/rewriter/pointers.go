@@ -3,7 +3,6 @@
 package main
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -17,19 +16,11 @@ import (
 const withoutStalls = "0 0 0 1000000000000 1"
 
 // patchReflect adds the changed files of package reflect.
-func (p *program) patchReflect(files map[string][]byte, recorderDir string) error {
-	const declaration = "func (t *rtype) ptrTo() *abi.Type {"
-	const prologue = " if added := squallAddedPointerTo(t); added != nil { return added };"
-
-	path := filepath.Join(p.standardDir, "reflect", "type.go")
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	} else if !bytes.Contains(text, []byte(declaration)) {
+func (p *program) patchReflect(files map[string][]byte, command *goCommand, dir string) error {
+	if !p.applyPatches(files, command, "reflect") {
 		return errors.New("the recorder does not support this version of Go's package reflect")
 	}
-	files[path] = bytes.Replace(text, []byte(declaration), []byte(declaration+prologue), 1)
-	return p.addToStandardPackage(files, filepath.Join(recorderDir, "reflect"), "reflect")
+	return p.addToStandardPackage(files, filepath.Join(dir, "reflect"), "reflect")
 }
 
 // listPointees builds the original program so that it lists its types, and exits before main.

@@ -192,6 +192,8 @@ fn build(source: &Path, variant: &Variant) -> Result<PathBuf, ProgramError> {
     command.arg("-buildmode=exe");
     if variant.purpose == Purpose::Debug {
         command.args(debugger_flags(directory));
+    } else if is_server {
+        command.args(go.flags_without_debug_info());
     }
     let mut command = match variant.purpose.recorder_settings() {
         Some(settings) => {

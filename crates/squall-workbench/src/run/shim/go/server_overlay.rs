@@ -36,6 +36,8 @@ const PROLOGUES: &[(&str, &str, &str)] = &[
     // Only the driver may start a collection.
     ("runtime/debug/garbage.go", "func SetGCPercent(", "return 100"),
     ("runtime/debug/garbage.go", "func SetMemoryLimit(", "return 1<<63 - 1"),
+    // The recorder's hooks take a goroutine's labels for its frame.
+    ("runtime/pprof/runtime.go", "func SetGoroutineLabels(", "return"),
     ("time/time.go", "func Now(", "squall.SquallHasReadWallClock = true"),
     // The gate may suspend the goroutine, which must therefore keep its processor.
     ("syscall/syscall_linux.go", "func Syscall(", "return RawSyscall(trap, a1, a2, a3)"),
@@ -172,6 +174,7 @@ pub(super) fn patched_files(source: &Path) -> Result<Files, &'static str> {
         let statement = format!("if typ.Key.Pointers() {{ {general} }}");
         editor.edit(FAST_MAPS, |text| with_prologue(text, declaration, &statement))?;
     }
+    super::recorded::add_hooks(source, &mut editor.files);
     Ok(editor.files)
 }
 

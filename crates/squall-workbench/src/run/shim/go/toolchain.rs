@@ -11,11 +11,11 @@ use rustix::process::{Pid, Signal, kill_process_group};
 use serde::Deserialize;
 use serde_json::json;
 use squall_runtimes::versions::{Feature, Runtime};
-use squall_terminal::out::StatusLine;
+use squall_terminal::out::{StatusLine, is_interactive};
 use squall_terminal::stop;
 use squall_world::LockedSpawn;
 
-use super::super::{ProgramError, cache, course_hooks, self_test};
+use super::super::{BuildNotice, ProgramError, cache, course_hooks, self_test};
 use super::{overlay, server_overlay};
 
 const POLL_INTERVAL: Duration = Duration::from_millis(5);
@@ -104,6 +104,12 @@ impl Toolchain {
 
     pub(super) fn has_linker_flags(&self) -> bool {
         self.goflags.contains("-ldflags")
+    }
+
+    /// Returns the flags that leave out debugging information, unless `GOFLAGS` sets them.
+    pub(super) fn flags_without_debug_info(&self) -> impl Iterator<Item = &'static str> {
+        let flags = [("-gcflags", "-gcflags=all=-dwarf=false"), ("-ldflags", "-ldflags=-w")];
+        flags.into_iter().filter(|(name, _)| !self.goflags.contains(name)).map(|(_, flag)| flag)
     }
 
     /// Returns `go build` for squall's own source in `directory`, which is outside the module that
@@ -285,6 +291,7 @@ pub(super) fn run(command: &mut Command) -> Result<String, ProgramError> {
         _ => error.into(),
     })?;
     let (begun, mut status) = (Instant::now(), StatusLine::new());
+    let _notice = (!is_interactive(&io::stderr())).then(BuildNotice::start);
     let exit = loop {
         if let Some(exit) = child.try_wait()? {
             break exit;
