@@ -18,6 +18,8 @@ use crate::sessions::{Connector, PORT_POLL_INTERVAL};
 
 /// How long to write witnesses. A slow cluster gets fewer of them.
 const WRITE_TIME_MAX: Duration = Duration::from_secs(3);
+/// With this many witnesses for each shard, one that has none is unlikely.
+const WITNESSES_PER_SHARD: u64 = 16;
 /// The number of connections through which they are written.
 const WRITERS: usize = 4;
 /// A write may take this long to become visible, or as long as the recovery period if that is more.
@@ -41,9 +43,11 @@ impl Connector {
     /// Writes the witnesses, and returns those that were acknowledged.
     pub(crate) async fn write_witnesses(&self, probes: &ProbeRequests) -> Vec<Written> {
         let deadline = Instant::now() + WRITE_TIME_MAX;
+        let wanted = self.config.plan.knobs.servers.shards.map(|it| it * WITNESSES_PER_SHARD);
+        let count = wanted.and_then(|it| usize::try_from(it).ok()).unwrap_or(usize::MAX);
         let writer = |first: usize| {
-            let share: Vec<_> =
-                probes.witnesses.iter().skip(first).step_by(WRITERS).cloned().collect();
+            let witnesses = probes.witnesses.iter().take(count);
+            let share: Vec<_> = witnesses.skip(first).step_by(WRITERS).cloned().collect();
             let (this, nodes) = (self.clone(), self.client_facing_nodes());
             spawn_local(async move {
                 let (mut turn, mut written) = (first, Vec::new());

@@ -390,6 +390,12 @@ fn read_knobs(file: &ClusterFile, knobs: &mut Knobs) -> Result<(), Error> {
         };
         knobs.checks.storm_limit = Some(messages.into());
     }
+    if let Some(entry) = file.settings.get("shards") {
+        let Ok(shards @ 1..) = entry.text()?.parse::<u32>() else {
+            return Err(entry.error("expected a number of shards from 1 to 4294967295"));
+        };
+        knobs.servers.shards = Some(shards.into());
+    }
 
     knobs.checks.fail_on_errors =
         file.settings.get("fail_on_errors").map_or(Ok(true), Entry::flag)?;

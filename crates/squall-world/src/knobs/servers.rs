@@ -21,6 +21,8 @@ pub struct ServerKnobs {
     pub leader_faults: Vec<u64>,
     /// The time that servers get between their first response and the load, in ms.
     pub warm_up_ms: Option<u64>,
+    /// The number of independent parts of the data, if the cluster file gives it.
+    pub shards: Option<u64>,
     /// The `first_` command of a test template. Without it, the seed chooses one.
     pub first_command: Option<String>,
     /// The engine of simulated servers; `None` for the system-call layer.

@@ -53,6 +53,7 @@ const COMMON_KEYS: &[&str] = &[
     "driver_timeout",
     "antithesis_dir",
     "storm_limit",
+    "shards",
     "fail_on_errors",
 ];
 
