@@ -10,6 +10,7 @@
 //! Nothing here knows a protocol or a product.
 
 mod burst_sizes;
+mod chains;
 mod cold_starts;
 mod confirmation;
 mod conflicts;

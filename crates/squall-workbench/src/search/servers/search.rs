@@ -8,6 +8,7 @@ use squall_terminal::exit::Failure;
 use squall_world::real::{CHECK_CRASHED, DRIVER_RUNS, REFUSES_WRITES, REJECTED_WRITES, TEST_ERROR};
 
 use super::burst_sizes::BurstSizes;
+use super::chains::Chain;
 use super::confirmation::compare_without_faults;
 use super::explorer::{Coverage, Explorer};
 use super::strategy::{BLOCK_RUNS, Strategy};
@@ -15,6 +16,7 @@ use super::{Executor, ServerHunt, ServerRun};
 use crate::search::hunt::{HuntRun, Limits};
 use crate::search::minimize::ViolationKind;
 use crate::search::pool::{Job, WorkerPool};
+use crate::verdict::results::RunVerdict;
 
 /// Rounds grow to this size, which also limits the useful number of threads.
 const ROUND_RUNS_MAX: u64 = 32;
@@ -157,15 +159,35 @@ impl ServerHunt {
             let end = limits.runs.end.min((first + 1).next_multiple_of(size));
             let end = end.min(first.saturating_add(explorer.lookahead()));
             let candidates: Vec<_> = (first..end).map(|it| explorer.candidate(it)).collect();
+
+            let mut alone = Vec::from_iter(0..candidates.len());
+            let mut failed_chain = None;
+            let has_snapshots = candidates[0].plan.knobs.servers.engine.is_none();
+            if let Some(chain) =
+                Chain::join(&candidates).filter(|_| self.is_brief && !has_snapshots)
+            {
+                // Like most runs, it begins with a short recovery time.
+                let mut result = sizes.judge(0, &chain.candidate)?;
+                result.summary.number = first;
+                if result.run.checked.verdict == RunVerdict::Held {
+                    chain.split(&mut result.run, |at, run| explorer.learn(&candidates[at], run));
+                    alone.retain(|index| !chain.contains(*index));
+                    each(SearchedRun { coverage: explorer.coverage, ..result });
+                } else if self.ends_search(&result.run) && !stop.load(Ordering::Relaxed) {
+                    failed_chain = Some(result);
+                }
+            }
+
             let run = |job: &Job<'_>| {
-                let result = sizes.judge(first + job.number, &candidates[job.index()])?;
+                let index = alone[job.index()];
+                let result = sizes.judge(first + index as u64, &candidates[index])?;
                 if self.ends_search(&result.run) || is_late() {
                     job.cancel_later_jobs();
                 }
                 // An interrupted run has no verdict.
-                Ok::<_, Failure>((!stop.load(Ordering::Relaxed)).then_some((job.index(), result)))
+                Ok::<_, Failure>((!stop.load(Ordering::Relaxed)).then_some((index, result)))
             };
-            WorkerPool::new(0..end - first, limits.jobs, stop).run(run, |finished| {
+            WorkerPool::new(0..alone.len() as u64, limits.jobs, stop).run(run, |finished| {
                 let Some((index, result)) = finished else { return };
                 // The signals of a shortened burst do not belong to its candidate's plan.
                 if result.run.plan.ops.from == candidates[index].plan.ops.from {
@@ -175,6 +197,10 @@ impl ServerHunt {
                 let strategy = candidates[index].strategy;
                 each(SearchedRun { coverage: explorer.coverage, strategy, ..result });
             })?;
+            if let Some(result) = failed_chain.filter(|_| !is_over) {
+                each(result);
+                break;
+            }
             first = end;
         }
         Ok(())
