@@ -86,10 +86,13 @@ pub const RECORDER: &[File] = &embed!["python":
     "squall_recorder/values.py",
 ];
 
-/// The launcher, beginning with its main file.
+/// The launcher of nodes, beginning with its main file, and the template of servers.
 pub const LAUNCHER: &[File] = &embed!["python/launcher":
     "fork_server.py",
+    "server_template.py",
     "squall_coverage.py",
+    "squall_forks.py",
+    "squall_imports.py",
     "squall_reuse.py",
 ];
 

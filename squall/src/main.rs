@@ -22,11 +22,19 @@ use squall_commands::{
 use squall_terminal::exit::Failure;
 use squall_terminal::{out, secrets};
 use squall_workbench::nodes::ServeError;
-use squall_workbench::shim::self_test;
+use squall_workbench::shim::{handoff, self_test};
 
 use crate::cli::{Cli, CliCommand};
 
 fn main() -> ExitCode {
+    // This runs at each start of a server, so it skips the parser.
+    if std::env::args_os().nth(1).is_some_and(|word| word == handoff::SUBCOMMAND) {
+        let command = Vec::from_iter(std::env::args_os().skip(2));
+        let error = handoff::run(&command);
+        let program = command.first().map(|name| name.to_string_lossy()).unwrap_or_default();
+        return Failure::environment(format!("cannot run {program}: {error}")).report();
+    }
+
     std::panic::set_hook(Box::new(panic::report_panic));
     squall_world::build_id::set(env!("FULL_VERSION"));
     register_hooks();
@@ -77,6 +85,10 @@ fn main() -> ExitCode {
         Some(CliCommand::Guard) => run_guard(),
         Some(CliCommand::Engine) => squall_learn::run_engine_process(),
         Some(CliCommand::LosePower { data }) => squall_learn::lose_power(&data),
+        Some(CliCommand::FillGoCache { dir }) => {
+            squall_learn::fill_go_cache(&dir);
+            Ok(0)
+        }
         Some(CliCommand::Scripts) => Ok(u8::from(squall_raft_kv::script::worker_main().is_err())),
         Some(CliCommand::Compose { file }) => print_compose(&file),
         Some(CliCommand::SelfTest { runtime, feature, executable }) => {

@@ -225,6 +225,7 @@ impl ExerciseCommands {
     /// `exports` is shell code that precedes the build.
     pub(crate) fn prepare(dir: &Path, exports: &str) -> Result<Option<Self>, Failure> {
         let Some(commands) = Self::read(dir)? else { return Ok(None) };
+        let _notice = commands.build.contains("go build").then(shim::BuildNotice::start);
         tools::compile(&tools::SHELL, dir, &["sh", "-c", &format!("{exports}{}", commands.build)])?;
         Ok(Some(commands))
     }

@@ -82,7 +82,7 @@ pub use squall_workload::Body;
 pub use squall_workload::topology::{TOPOLOGIES, Topology};
 pub use squall_world::interrupt_programs_on;
 pub use trial::{HuntReport, Trial, TrialFinding, custom};
-pub use verdict::check::{AssertionResult, CheckedRun, check_run, check_saved_run};
+pub use verdict::check::{AssertionResult, CheckedRun, check_run, check_saved_run, has_violation};
 pub use verdict::decision::Acceptance;
 pub use verdict::fault_spans::{IDLE_FAULT_REMEDY, POWER, fault_name, is_fault_inapplicable};
 pub use verdict::observations::{Consequence, Observation, describe_idle_faults};

@@ -10,6 +10,10 @@ const BUFFER_BYTES = 1 << 17;
 /** A response lists this socket if squall has delayed it. */
 const CLOCK_SOCKET = 0;
 const EMPTY = Buffer.alloc(0);
+/** The first word of the lines that start and stop a server in a reusable process. */
+const CONTROL = "#squall";
+/** It is thrown to the event loop, if squall stops a server that is waiting there. */
+const STOPPED = Symbol("stopped");
 
 /** @typedef {{status: string, values: string[], payload: Buffer}} Response */
 
@@ -20,6 +24,9 @@ const exit = Reflect.get(process, "reallyExit").bind(process);
 const output = Buffer.allocUnsafeSlow(BUFFER_BYTES);
 let input = Buffer.allocUnsafeSlow(BUFFER_BYTES);
 let isTransferring = false;
+let mayStop = false;
+/** The part of the next control line that has arrived with `stop`. */
+let earlyInput = EMPTY;
 
 /** @type {(line: string) => string | Buffer | undefined} */
 let takeRecord = () => undefined;
@@ -83,6 +90,11 @@ function receive() {
   }
 
   const words = input.toString("latin1", 0, lineEnd).split(" ");
+  if (words[0] === CONTROL) {
+    earlyInput = Buffer.from(input.subarray(lineEnd + 1, filled));
+    throw mayStop ? STOPPED : exit(0);
+  }
+
   const length = Number(words[0]);
   if (length === 0) return { words, payload: EMPTY };
 
@@ -146,6 +158,32 @@ function start(onSeed) {
   return payload.toString();
 }
 
+/** Waits while none of the program's code is running. Returns false if squall has stopped it.
+ * @param {() => void} wait */
+function waitOrStop(wait) {
+  mayStop = true;
+  try {
+    wait();
+    return true;
+  } catch (error) {
+    if (error === STOPPED) return false;
+    throw error;
+  } finally {
+    mayStop = false;
+  }
+}
+
+/** Waits for the request to start another server, and returns its arguments. */
+function acceptStart() {
+  let line = earlyInput;
+  while (line.at(-1) !== NEWLINE) {
+    line = Buffer.concat([line, input.subarray(0, transfer(readSync, input, 0, input.length))]);
+  }
+  const response = Buffer.from(`${CONTROL} started\n`);
+  transfer(writeSync, response, 0, response.length);
+  return JSON.parse(line.toString().slice(`${CONTROL} start `.length));
+}
+
 /** Sets the function that runs before each call. Unless its result is empty, that is sent in the
  * same write, as the payload of a `record` call. @param {typeof takeRecord} handler */
 function onCall(handler) {
@@ -159,7 +197,9 @@ function onReadiness(handler) {
 }
 
 module.exports = {
+  acceptStart,
   call,
+  exit,
   /** Returns whether the current file operation is the channel's own. */
   isTransferring: () => isTransferring,
   onCall,
@@ -168,4 +208,5 @@ module.exports = {
   record,
   reportEscape,
   start,
+  waitOrStop,
 };

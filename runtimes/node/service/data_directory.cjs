@@ -6,7 +6,12 @@ const { lstatSync, readdirSync } = require("node:fs");
 /** The path that the system-call layer shows. */
 const STABLE_PATH = "/squall-data";
 
-const path = /^(.+)\.tmp$/.exec(process.env.TMPDIR ?? "")?.[1];
+/** @type {string | undefined} */
+let path;
+
+function begin() {
+  path = /^(.+)\.tmp$/.exec(process.env.TMPDIR ?? "")?.[1];
+}
 
 /** Returns the inode numbers of a file and everything below it. @returns {number[]} */
 function listInodes(root = path) {
@@ -25,4 +30,4 @@ function hideRealPath(error) {
   return error;
 }
 
-module.exports = { hideRealPath, listInodes };
+module.exports = { begin, hideRealPath, listInodes };

@@ -19,7 +19,15 @@ const TIME_INDEXES = [10, 12, 14, 16];
 const native = binding("fs");
 /** The time of each file's last change in µs, by inode. @type {Map<number, number>} */
 const changes = new Map();
-const bootTime = clock.wallOffset;
+let bootTime = 0;
+/** The inodes of the data from before the server's start. @type {Set<number>} */
+let inherited = new Set();
+
+function begin() {
+  changes.clear();
+  bootTime = clock.wallOffset;
+  inherited = new Set(listInodes());
+}
 
 /** Records that a file has changed. @param {number | bigint} inode */
 function touch(inode, time = clock.now + clock.wallOffset) {
@@ -46,7 +54,6 @@ function replaceTimes(fields) {
 
 /** Escapes when the program reads an unknown time. Most callers of `stat` need only the size. */
 function guardUnknownTimes() {
-  const inherited = new Set(listInodes());
   const guard = {
     get: () => reportEscape("reads the timestamp of a file from before its start"),
     set() {},
@@ -89,4 +96,4 @@ function install() {
   }
 }
 
-module.exports = { install, touch, touchPath };
+module.exports = { begin, install, touch, touchPath };

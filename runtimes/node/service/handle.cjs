@@ -160,4 +160,10 @@ class Handle {
   }
 }
 
-module.exports = { Handle, READABLE, WRITABLE, parseAddress };
+/** Forgets the sockets of an earlier server. */
+function begin() {
+  readiness.clear();
+  handles.clear();
+}
+
+module.exports = { Handle, READABLE, WRITABLE, begin, parseAddress };

@@ -32,12 +32,12 @@ function install() {
 
   const clocks = require("../shim/clocks.cjs");
   const randomness = require("../shim/randomness.cjs");
-  const hostName = channel.start(randomness.mixSeed);
-  require("./machine.cjs").install(hostName);
+  const machine = require("./machine.cjs");
+  machine.install();
   require("../shim/measurements.cjs").install();
   clocks.install();
   randomness.install();
-  for (const part of [timers, clocks, randomness]) part.begin(globalThis);
+  for (const part of [timers, clocks]) part.begin(globalThis);
 
   // Node.js would save the code when it exits, but a server is always killed.
   loop.install(saveCompiledCode);
@@ -58,6 +58,18 @@ function install() {
 
   const value = { onCall: channel.onCall, record: channel.record };
   Object.defineProperty(globalThis, Symbol.for("squall.service"), { value });
+
+  const begin = () => {
+    machine.begin(channel.start(randomness.mixSeed));
+    timers.restart();
+    clocks.restart();
+    randomness.begin(globalThis);
+    require("./data_directory.cjs").begin();
+    require("./file_times.cjs").begin();
+    require("./handle.cjs").begin();
+  };
+  begin();
+  if (process.env.SQUALL_REUSE) require("./reuse.cjs").install(begin);
 }
 
 if (isScriptRunner()) {

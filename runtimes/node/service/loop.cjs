@@ -8,6 +8,7 @@
 const { AsyncResource } = require("node:async_hooks");
 
 const scheduler = require("../shim/scheduler.cjs");
+const channel = require("./channel.cjs");
 
 /** @typedef {() => void} Task */
 /** @typedef {{poll: Task}} Pollable */
@@ -33,6 +34,8 @@ let stalledUntil = 0;
 let phase = 0;
 /** @type {Task | undefined} */
 let beforeFirstWait;
+/** @type {Task} */
+let handleStop = () => channel.exit(0);
 
 class Immediate {
   #hasRef = true;
@@ -125,7 +128,7 @@ function step() {
   for (;;) {
     if (phase === PHASES.length) {
       if (!isAlive()) return false;
-      awaitWork();
+      if (!channel.waitOrStop(awaitWork)) return stop();
       iterationTime = clock.now;
       phase = 0;
     }
@@ -137,6 +140,14 @@ function step() {
     for (const task of tasks) realSetImmediate(task);
     if (tasks.length > 0) return true;
   }
+}
+
+/** Discards all pending work of a server that squall has stopped. */
+function stop() {
+  for (const tasks of [ready, referenced, immediates]) tasks.clear();
+  completions.length = closings.length = iterationTime = stalledUntil = phase = 0;
+  realSetImmediate(handleStop);
+  return true;
 }
 
 /** @param {Task} onStarted runs before the loop first waits */
@@ -177,6 +188,10 @@ module.exports = {
   /** @param {Immediate} immediate */
   clearImmediate: (immediate) => void immediates.delete(immediate),
   install,
+  /** Sets the task that runs after squall has stopped the server. @param {Task} task */
+  onStop(task) {
+    handleStop = task;
+  },
   ready,
   referenced,
 };

@@ -11,6 +11,8 @@ const { writable } = require("../shim/streams.cjs");
 const { realPid } = require("./channel.cjs");
 const { resolve } = require("./dns.cjs");
 
+let hostName = "";
+
 /** Writes are synchronous, so that they add no event to the real loop. */
 function replaceStreams() {
   const input = new Readable({ read: () => void input.push(null) });
@@ -22,6 +24,7 @@ function replaceStreams() {
   for (const [name, value] of Object.entries(streams)) {
     Object.defineProperty(process, name, { value });
   }
+  Object.assign(console, { _stdout: streams.stdout, _stderr: streams.stderr });
 }
 
 /** @param {string} address @param {string} netmask @param {number} prefixLength */
@@ -32,8 +35,7 @@ function describeAddress(address, netmask, prefixLength) {
   return { address, netmask, family, mac: "00:00:00:00:00:00", internal, cidr };
 }
 
-/** @param {string} hostName */
-function replaceHost(hostName) {
+function replaceHost() {
   replaceFacts({
     hostname: () => hostName,
     networkInterfaces: () => ({
@@ -60,11 +62,15 @@ function replaceSignals() {
   });
 }
 
-/** @param {string} hostName */
-function install(hostName) {
-  replaceStreams();
-  replaceHost(hostName);
+function install() {
+  replaceHost();
   replaceSignals();
 }
 
-module.exports = { install };
+/** @param {string} name that of the host */
+function begin(name) {
+  hostName = name;
+  replaceStreams();
+}
+
+module.exports = { begin, install };

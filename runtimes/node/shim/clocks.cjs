@@ -36,9 +36,14 @@ function hrtime(real, since) {
   return [whole, elapsed - whole * 1e9];
 }
 
+/** Makes now the time at which the process has started. */
+function restart() {
+  startTime = clock.now;
+}
+
 /** @param {typeof globalThis} realm */
 function begin(realm) {
-  startTime = clock.now;
+  restart();
   realm.Date.now = now;
   realm.Date = realm.Date.prototype.constructor = new Proxy(realm.Date, {
     construct: (date, args, target) =>
@@ -134,4 +139,4 @@ function install() {
   loopClock.install();
 }
 
-module.exports = { begin, install, now };
+module.exports = { begin, install, now, restart };

@@ -207,10 +207,15 @@ function install() {
   Object.assign(globalThis, { clearTimeout, clearInterval, setImmediate, clearImmediate });
 }
 
-/** @param {typeof globalThis} realm */
-function begin(realm) {
+/** Forgets the numbers of an earlier program's timers. */
+function restart() {
   numbered.clear();
   lastId = 0;
+}
+
+/** @param {typeof globalThis} realm */
+function begin(realm) {
+  restart();
 
   // Without workers, nothing can end the wait early, so programs use this only to sleep.
   hook(realm.Atomics, "wait", (wait, array, index, value, timeout) => {
@@ -226,4 +231,4 @@ function useImmediates(replacement) {
   immediates = replacement;
 }
 
-module.exports = { begin, install, useImmediates };
+module.exports = { begin, install, restart, useImmediates };

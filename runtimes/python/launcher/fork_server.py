@@ -8,16 +8,16 @@ copies run without a further fork if squall_reuse.py finds that safe.
 
 from __future__ import annotations
 
-import _socket  # `socket` takes several times as long to import
 import dis
 import gc
 import importlib
-import json
 import os
 import posix  # a shim replaces some functions of `os`
 import sys
 import types
 from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+
+from squall_forks import fork_children, read_request
 
 IS_HUNT = "SQUALL_HUNT" in os.environ
 if IS_HUNT:
@@ -26,8 +26,6 @@ if IS_HUNT:
     import squall_coverage
     import squall_reuse
 
-START = b"#squall start "
-INT_BYTES = 4  # of a process ID or a file descriptor
 COMPILED: dict[str, types.CodeType] = {}  # the script's own top-level modules, by name
 TREES: list[ast.Module] = []  # the script and those modules, apart from the library
 
@@ -114,40 +112,9 @@ def prepare(path: str) -> types.CodeType:
     return code
 
 
-def fork_launchers() -> None:
-    """Serves as a template. Returns only in a new launcher, which has its own standard streams."""
-    control = _socket.socket(fileno=posix.dup(0))
-    while True:
-        request, ancillary, *_ = control.recvmsg(INT_BYTES, _socket.CMSG_SPACE(3 * INT_BYTES))
-        if not request:
-            os._exit(0)
-        if not ancillary:
-            os.waitpid(int.from_bytes(request, "little"), 0)
-            control.sendall(request)
-            continue
-
-        launcher = os.fork()
-        for target, stream in enumerate(memoryview(ancillary[0][2]).cast("i")):
-            if launcher == 0:
-                posix.dup2(stream, target)
-            posix.close(stream)
-        if launcher == 0:
-            return control.close()
-
-        # The launcher gets its first request, and thus forks, only after this response.
-        posix.setpgid(launcher, launcher)
-        control.sendall(launcher.to_bytes(INT_BYTES, "little"))
-
-
-def read_request() -> str:
+def apply_request() -> str:
     """Waits for a request, applies its environment, and returns its working directory."""
-    line = b""
-    while not line.endswith(b"\n"):
-        chunk = posix.read(0, 1 << 16)
-        if not chunk:
-            os._exit(0)
-        line += chunk
-    request = json.loads(line[len(START) :])
+    request = read_request()
     # Changing the environment here saves each child from copying the pages that it touches.
     os.environ.update(request["env"])
     return request["cwd"]
@@ -156,7 +123,7 @@ def read_request() -> str:
 def fork_for_each_request() -> str:
     """Returns the working directory, in the child only."""
     while True:
-        cwd = read_request()
+        cwd = apply_request()
         child = os.fork()
         if child == 0:
             return cwd
@@ -197,11 +164,11 @@ def main() -> None:
     gc.freeze()  # so that collections neither scan nor copy the server's pages
     if shim:
         shim.escapes.allows_fork = True
-    fork_launchers()
+    fork_children()
 
     if library and is_reusable:
         own_modules = {"__main__", *COMPILED} - {"squall"}
-        squall_reuse.serve(library, own_modules, names, lambda: run_copy(read_request(), 0))
+        squall_reuse.serve(library, own_modules, names, lambda: run_copy(apply_request(), 0))
         return
     run_copy(fork_for_each_request(), posix.getpid())
 

@@ -7,6 +7,8 @@ are: this package replaces the functions that they are built on.
 
 from __future__ import annotations
 
+import os
+
 import squall_shim.randomness
 import squall_shim.threads
 
@@ -29,16 +31,15 @@ from . import (
 
 
 def install() -> None:
-    channel.install()
     identities.install()
     clocks.install()
     squall_shim.randomness.install()
     squall_shim.threads.install()
     threads.install()
-    host_name = turns.start()
+    turns.install()
 
-    process.install(host_name)
-    addresses.install(host_name)
+    process.install()
+    addresses.install()
     sockets.install()
     polling.install()
 
@@ -49,3 +50,11 @@ def install() -> None:
 
     escapes.install()
     libraries.install()
+    if "SQUALL_TEMPLATE" not in os.environ:
+        begin()
+
+
+def begin() -> None:
+    """Connects to the server's machine. A template leaves this to each of its children."""
+    channel.connect()
+    addresses.set_host_name(turns.start())

@@ -155,9 +155,16 @@ def _unknown_name() -> OSError:
     return gaierror(_socket.EAI_NONAME, "Name or service not known")
 
 
-def install(host_name: str) -> None:
+def get_host_name() -> str:
+    return _host_name
+
+
+def set_host_name(name: str) -> None:
     global _host_name
-    _host_name = host_name
+    _host_name = name
+
+
+def install() -> None:
     lookups: dict[str, Callable] = {
         "gethostbyaddr": gethostbyaddr,
         "gethostbyname": gethostbyname,
@@ -165,4 +172,4 @@ def install(host_name: str) -> None:
     }
     vars(_socket).update({name: _checking_host(name, look) for name, look in lookups.items()})
     vars(_socket).update(getaddrinfo=getaddrinfo, getnameinfo=getnameinfo)
-    replace_result(_socket, "gethostname", lambda _real: host_name)
+    replace_result(_socket, "gethostname", lambda _real: get_host_name())

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import os
+import posix
 from posix import _exit, read, write
 
 from squall_shim import scheduler
@@ -119,10 +120,10 @@ def _update_readiness(words: list[bytes]) -> None:
         set_clocks(*call(b"clock")[0])
 
 
-def install() -> None:
+def connect() -> None:
     """Takes over the standard input, and leaves an empty one to the program."""
     global _descriptor
-    _descriptor = os.dup(0)
-    empty = os.open(os.devnull, os.O_RDONLY)
-    os.dup2(empty, 0)
-    os.close(empty)
+    _descriptor = posix.dup(0)
+    empty = posix.open(os.devnull, os.O_RDONLY)
+    posix.dup2(empty, 0)
+    posix.close(empty)

@@ -9,7 +9,7 @@ from _weakrefset import WeakSet
 from squall_shim import scheduler
 from squall_shim.threads import RARITY
 
-from . import channel, threads
+from . import channel, identities, threads
 from .channel import readable, waiters, writable
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
@@ -145,6 +145,7 @@ def finish_closing(number: int) -> None:
 
 
 def pair() -> tuple[int, int]:
+    identities.end_imports()
     first, second = map(int, channel.call(b"pair")[0])
     kinds[first] = kinds[second] = (_socket.AF_UNIX, _socket.SOCK_STREAM)
     return first, second

@@ -16,6 +16,9 @@ from squall_shim.builtin import Builtin, replace_method
 
 # No object has an odd address, so these differ from every real `id`.
 _next_numbers = itertools.count(1, 2)
+# The first number after the program's imports.
+LATE_NUMBER = (1 << 20) + 1
+_is_late = False
 # By address.
 _numbers: dict[int, int] = {}
 # By address, a weak reference that removes the entry, or else the object itself. It must stay alive
@@ -49,6 +52,13 @@ def _number(value: object) -> int:
     except TypeError:
         _owners[address] = value
     return number
+
+
+def end_imports() -> None:
+    """Makes later numbers independent of the order of imports, which a template changes."""
+    global _is_late, _next_numbers
+    if not _is_late:
+        _is_late, _next_numbers = True, itertools.count(max(LATE_NUMBER, next(_next_numbers)), 2)
 
 
 def _forget(reference: _Reference) -> None:

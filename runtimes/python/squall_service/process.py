@@ -13,7 +13,7 @@ from squall_shim import randomness
 from squall_shim.arguments import replace_result
 from squall_shim.builtin import Builtin
 
-from . import channel, pipes, threads
+from . import addresses, channel, pipes, threads
 from .descriptors import kinds
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
@@ -60,10 +60,9 @@ def _kill(*args: Any, **kwargs: Any) -> None:
         channel.escape("sends a signal to another process")
 
 
-def install(host_name: str) -> None:
+def install() -> None:
     system, _, *rest = os.uname()
-    names = os.uname_result((system, host_name, *rest))
-    replace_result(os, "uname", lambda _real: names)
+    replace_result(os, "uname", lambda it: type(it)((system, addresses.get_host_name(), *rest)))
     replace_result(os, "getppid", lambda _real: PARENT_PID)
     vars(os)["kill"] = Builtin(_kill)
 

@@ -33,11 +33,11 @@ def check_creation(*args: Any, **kwargs: Any) -> None:
     is_negative = isinstance(given.get("fileno"), int) and given["fileno"] < 0
     are_numbers = all(isinstance(it, int) and abs(it) < 1 << 31 for it in given.values())
     if is_negative or not (is_well_formed and are_numbers):
-        _Rejected(*args, **kwargs)  # raises the error
+        HarmlessSocket(*args, **kwargs)  # raises the error
 
 
-class _Rejected(socket):
-    """`escapes.py` lets this class pass, since its arguments never open a socket."""
+class HarmlessSocket(socket):
+    """`escapes.py` lets this class pass, since the shim never opens a new socket with it."""
 
     is_harmless = True
 

@@ -11,7 +11,7 @@ from squall_shim import scheduler
 from squall_shim.arguments import replace_result
 from squall_shim.builtin import Builtin
 
-from . import addresses, channel, descriptors, options, pipes, real_sockets, threads
+from . import addresses, channel, descriptors, identities, options, pipes, real_sockets, threads
 from .channel import readable, writable
 
 TYPE_CHECKING = False  # importing `typing` would slow down every start
@@ -292,6 +292,7 @@ def _create(family: int, type: int) -> int:
     if family not in FAMILIES or type not in TYPES:
         channel.escape("opens a socket that is neither TCP nor UDP")
 
+    identities.end_imports()
     number = int(channel.call(b"socket %b %b" % (FAMILIES[family], TYPES[type]))[0][0])
     descriptors.kinds[number] = (family, type)
     return number

@@ -19,17 +19,22 @@ TURNS_PER_COLLECTION = 2_000
 _turns = 0
 
 
+def install() -> None:
+    vars(squall_shim.channel).update(end_turn=_end_turn, escape=_escape)
+    _take_over_collections()
+
+
 def start() -> str:
     """Reads the time and the seed, and returns the machine's host name."""
     values, host_name = channel.call(b"start %d" % posix.getpid())
     now_us, wall_offset_us, seed, stall_one_in, stall_max_ms = map(int, values)
+    # A template's imports may have read the clock, which takes time.
+    elapsed_ns = scheduler.now
     scheduler.begin(seed, stall_one_in, stall_max_ms)
     squall_shim.clocks.begin(now_us, wall_offset_us)
+    scheduler.now += elapsed_ns
     randomness.begin(seed)
     squall_shim.threads.preempts = os.environ.get("SQUALL_SHIM", "").endswith(" 1")
-
-    vars(squall_shim.channel).update(end_turn=_end_turn, escape=_escape)
-    _take_over_collections()
     return host_name.decode()
 
 

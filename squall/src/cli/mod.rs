@@ -159,6 +159,9 @@ pub(crate) enum CliCommand {
     /// Discard the unsynced writes of a learner's server.
     #[command(name = "__lose-power", hide = true)]
     LosePower { data: PathBuf },
+    /// Compile the standard library for a learner's project in Go.
+    #[command(name = "__fill-go-cache", hide = true)]
+    FillGoCache { dir: PathBuf },
     /// Run the Lua scripts of a member.
     #[command(name = "__scripts", hide = true)]
     Scripts,

@@ -3,6 +3,7 @@
 use std::fs;
 use std::process::Command;
 
+use crate::process::for_each_parallel;
 use crate::shell::{CommandOutput, Shell, repo_path};
 
 const METADATA: &str = "title = 'Echo'\nminutes = 1\nworkload = 'echo'\n";
@@ -73,6 +74,64 @@ fn fixture(name: &str) -> String {
 fn check_clock(file: &str, commands: &str) -> CommandOutput {
     let course = Course::new(&fixture("clock.lua")).with_program("s1", file, commands);
     course.learn("check --rules")
+}
+
+/// Checks a server of `tests/shims/reuse` that keeps its data in `place`.
+fn check_reuse(place: &str, rules: &str) -> CommandOutput {
+    let read = |name: &str| fs::read_to_string(repo_path("tests/shims/reuse").join(name)).unwrap();
+    let course = Course::new(&read(rules));
+    course.learn("start s1 --from-scratch --dir work").assert_code(0);
+    course.write("work/server.mjs", &read("server.mjs"));
+    course.write("work/node_modules/cache/index.js", &read("cache.cjs"));
+    course.write("work/node_modules/modern/index.mjs", "export default new Map();");
+    course.write("work/squall-run.toml", &format!("run = 'node server.mjs {place}'"));
+    course.learn("check --rules")
+}
+
+#[test]
+#[ignore = "needs Node.js"]
+fn nodejs_reuses_a_process_whose_server_was_killed() {
+    check_reuse("file", "reused.lua").assert_stdout_contains(PASSED);
+    check_reuse("file", "durable.lua").assert_stdout_contains(PASSED);
+}
+
+#[test]
+#[ignore = "needs Node.js"]
+fn nodejs_servers_remember_nothing_in_a_reused_process() {
+    let places = [
+        "global",
+        "prototype",
+        "library",
+        "closure",
+        "module",
+        "builtin",
+        "lazy-global",
+        "process",
+        "environment",
+        "channel",
+        "worker-data",
+    ];
+    for_each_parallel(&places, |place| {
+        check_reuse(place, "durable.lua")
+            .assert_code(1)
+            .assert_stdout_contains("The value is gone");
+    });
+}
+
+#[test]
+fn a_services_rules_precede_the_runs_of_earlier_stars() {
+    let course = Course::new("rule('Never holds.', function() check(false, 'As expected.') end)");
+    course.learn("start s1 --from-scratch --dir work").assert_code(0);
+    course.write("work/server.py", "");
+    course.write("work/squall-run.toml", "run = 'python3 server.py'");
+
+    // These stars have no runs, which would be an error.
+    let ended = course.learn("check");
+    ended.assert_code(1).assert_stdout_contains("As expected.");
+    ended.assert_stdout_contains("not tested; use --star 1");
+    let again = course.learn("check");
+    assert_eq!(again.assert_code(1).stdout, ended.stdout);
+    assert!(course.learn("check --json").stderr.contains("star 1 of s1-set has no runs"));
 }
 
 fn check_syncs(file: &str, commands: &str) -> CommandOutput {

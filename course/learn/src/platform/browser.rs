@@ -48,6 +48,7 @@ pub(crate) fn create_service_harness(
     _: Engine,
     _: &Path,
     _: Option<ObservationLog>,
+    _: Option<squall_world::ProcessPool>,
 ) -> io::Result<Box<dyn ServiceHarness>> {
     Err(io::Error::other(NO_SOCKETS))
 }

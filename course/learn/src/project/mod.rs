@@ -6,6 +6,7 @@ mod container_files;
 #[cfg(not(target_family = "wasm"))]
 pub(crate) mod containers;
 mod engine;
+mod go_cache;
 mod hooks;
 #[cfg(not(target_family = "wasm"))]
 pub(crate) mod load;
@@ -24,6 +25,7 @@ use squall_terminal::out::{Painter, print_paged};
 
 pub(crate) use self::container_files::container_files;
 pub(crate) use self::engine::Engine;
+pub use self::go_cache::fill_go_cache;
 pub(crate) use self::service::{RunOverrides, Service};
 pub(crate) use self::stage::spec_path;
 pub(crate) use self::start::start;

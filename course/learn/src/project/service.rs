@@ -9,7 +9,7 @@ use squall_terminal::exit::{Cause, ENVIRONMENT, Failure};
 use squall_terminal::out::quote_path;
 use squall_terminal::stop;
 use squall_workbench::RunVerdict;
-use squall_workbench::shim::servers::GO_RUNNER_VARIABLE;
+use squall_workbench::shim::servers::{GO_RUNNER_VARIABLE, LAUNCHER_WORDS};
 use squall_world::ClockKind;
 
 use super::engine::{Engine, EngineChoice};
@@ -330,7 +330,10 @@ impl Service {
         while let Some((before, after)) = rest.split_once("<<")
             && let Some((program, after)) = after.split_once(">>")
         {
-            text.push_str(&format!("{before}sh {launcher} {program}"));
+            // A shell that waits for the program would keep it from using a warm process.
+            let is_whole_command = before.ends_with("run = \"") && after.starts_with('"');
+            let exec = if is_whole_command { "exec " } else { "" };
+            text.push_str(&format!("{before}{exec}sh {launcher} {program}"));
             rest = after;
         }
         self.write_launcher()?;
@@ -377,5 +380,5 @@ fn build(dir: &Path, language: Language, exports: &str) -> Result<String, Failur
             return Ok(format!("[ -z {runner} ] || exec sh {runner} {run}\nexec {run}\n"));
         }
     };
-    Ok(format!("exec {command} \"$@\"\n"))
+    Ok(format!("exec {LAUNCHER_WORDS} {command} \"$@\"\n"))
 }

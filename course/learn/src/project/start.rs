@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{print_stdout, quote_path, write_paragraph};
 
-use super::Language;
 use super::stage::{StageStart, spec_path};
+use super::{Language, go_cache};
 use crate::cli::StartArgs;
 use crate::course::{Lesson, Session, lessons, sessions};
 use crate::location::{find_course_dir, read_current_lesson, write_current_lesson};
@@ -80,6 +80,9 @@ pub(crate) fn start(lesson: &Lesson, session: Session, args: &StartArgs) -> Resu
         others.retain(|name| *name != language);
         let others = others.join(", ");
         text.push_str(&format!("\nThe language is {language}; --lang also accepts {others}.\n"));
+    }
+    if previous.is_none() && matches!(language, Language::Go) {
+        text.extend(go_cache::start_in_background(&dir));
     }
     print_stdout(&text).map(|()| 0)
 }

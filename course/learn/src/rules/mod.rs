@@ -113,6 +113,8 @@ pub(crate) struct Violation {
     pub(crate) full_log: String,
     /// The end of the program's log, if the program itself failed or raised an exception.
     log: Vec<String>,
+    /// Whether a service never opened its port.
+    pub(crate) is_at_start: bool,
     /// Whether a lack of time may be the cause, as when the program fails without an exception.
     may_be_stall: bool,
 }
@@ -273,7 +275,7 @@ impl<'a> Rules<'a> {
         };
         let mut results = Vec::new();
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        let threads = if subject.is_simulated_node() { cores } else { REAL_TIME_THREADS };
+        let threads = if subject.uses_virtual_time() { cores } else { REAL_TIME_THREADS };
         WorkerPool::new(0..indices.len() as u64, threads, stop::flag())
             .run(work, |it| results.push(it))?;
         Ok(results)
@@ -306,25 +308,47 @@ impl<'a> Rules<'a> {
         index: usize,
         cancellation: &Cancellation,
     ) -> Result<AttemptOutcome, Failure> {
-        // Only a process of its own shows how a program fails.
-        if let Some(pool) = shared_pool(subject)
-            && let Ok(Some(AttemptOutcome::Passed)) =
-                self.attempt_rule(subject, index, Some(pool), cancellation)
-        {
-            return Ok(AttemptOutcome::Passed);
+        if let Some(outcome) = self.attempt_in_pool(subject, index, cancellation) {
+            return Ok(outcome);
         }
 
         loop {
+            // A server that is forked from a template has a process of its own.
+            let is_on_shims = matches!(subject, TestedProgram::Service(_, Engine::Shims));
+            let pool = is_on_shims.then(SharedLaunchers::pool).flatten();
             match (
-                self.attempt_rule(subject, index, None, cancellation)
+                self.attempt_rule(subject, index, pool, cancellation)
                     .map_err(invalid_script_error)?,
                 &mut *subject,
             ) {
+                (Some(AttemptOutcome::Passed), _) if is_on_shims => {
+                    // It has failed only in a reused process.
+                    let _had_reused = SharedLaunchers::stop_reusing();
+                    return Ok(AttemptOutcome::Passed);
+                }
                 (Some(outcome), _) => return Ok(outcome),
                 (None, TestedProgram::Node(plan)) => Arc::make_mut(plan).clock = ClockKind::Wall,
                 (None, TestedProgram::Service(_, engine)) => *engine = engine.fallback(),
             }
         }
+    }
+
+    /// Attempts a rule with launchers. Returns `None` if the result needs to be confirmed, since
+    /// only a process of its own shows how a program fails.
+    fn attempt_in_pool(
+        &self,
+        subject: &TestedProgram,
+        index: usize,
+        cancellation: &Cancellation,
+    ) -> Option<AttemptOutcome> {
+        let pool = shared_pool(subject)?;
+        let reused_before = pool.reuse_count();
+        let outcome =
+            self.attempt_rule(subject, index, Some(pool.share()), cancellation).ok()??;
+        let had_own_processes =
+            subject.is_simulated_service() && pool.reuse_count() == reused_before;
+        let is_final = matches!(outcome, AttemptOutcome::Passed) || had_own_processes;
+        (is_final || cancellation.is_cancelled()).then_some(outcome)
     }
 
     /// Runs the script in a new interpreter, and returns the star's rules.
@@ -465,6 +489,7 @@ impl<'a> Rules<'a> {
             run: Box::new(Err(RecordingError::RealTime)),
             full_log,
             log,
+            is_at_start: host.is_starting,
             may_be_stall: host.error.is_some() && !has_trace && !subject.is_simulated_service(),
         })))
     }
@@ -493,7 +518,10 @@ fn choose_log(host: &ProgramHost) -> String {
 }
 
 fn shared_pool(subject: &TestedProgram) -> Option<ProcessPool> {
-    if subject.is_simulated_node() { SharedLaunchers::pool() } else { None }
+    match subject {
+        TestedProgram::Service(_, Engine::Shims) => Some(SharedLaunchers::pool()?.with_reuse()),
+        _ => subject.is_simulated_node().then(SharedLaunchers::pool).flatten(),
+    }
 }
 
 fn invalid_script_error(error: mlua::Error) -> Failure {

@@ -160,6 +160,7 @@ fn attempt(
             run: Box::new(Err(RecordingError::RealTime)),
             full_log,
             log: Vec::new(),
+            is_at_start: false,
             may_be_stall: false,
         }));
     }

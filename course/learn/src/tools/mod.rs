@@ -13,7 +13,7 @@ use std::{env, fs};
 
 use squall_terminal::exit::Failure;
 use squall_terminal::files;
-use squall_workbench::shim::cache_dir;
+use squall_workbench::shim::{BuildNotice, cache_dir};
 use squall_world::LockedSpawn;
 
 use self::installation::list_dir;
@@ -79,6 +79,7 @@ pub(crate) fn compile_go(
     command: &[&str],
     output: &str,
 ) -> Result<(), Failure> {
+    let _notice = BuildNotice::start();
     let output = dir.join(output);
     let Ok(state_file) = go_state_file(&output) else { return compile(tool, dir, command) };
 

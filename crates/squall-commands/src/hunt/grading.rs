@@ -5,7 +5,9 @@ use std::time::Duration;
 use squall_terminal::exit::Failure;
 use squall_terminal::stop;
 use squall_workbench::hunt::{Depth, Limits};
-use squall_workbench::{CheckedRun, Consequence, Observation, RunVerdict, check_run};
+use squall_workbench::{
+    CheckedRun, Consequence, Observation, RunVerdict, SharedLaunchers, check_run,
+};
 
 use super::finding::SavedFinding;
 use super::report::HuntOutcome;
@@ -71,6 +73,14 @@ pub enum Search {
 /// If the arguments are invalid, or the programs cannot be run.
 #[doc(hidden)]
 pub fn search_for_violation(words: &[String]) -> Result<Search, Failure> {
+    match search_once(words)? {
+        complete @ Search::Complete(_) => Ok(complete),
+        _ if !stop::is_requested() && SharedLaunchers::stop_reusing() => search_once(words),
+        incomplete => Ok(incomplete),
+    }
+}
+
+fn search_once(words: &[String]) -> Result<Search, Failure> {
     let args = HuntArgs::from_words(words)?;
     let mut request = HuntRequest::from_args(&args)?;
     request.depth = Depth::ShortRuns;

@@ -23,8 +23,8 @@ use squall_terminal::out::{
     StatusLine, escape_for_display, format_thousands, pluralize, print_stderr, print_stdout,
 };
 use squall_terminal::stop;
-use squall_workbench::Store;
 use squall_workbench::hunt::{DismissalReason, Hunt, HuntFinding, HuntRun, Limits};
+use squall_workbench::{SharedLaunchers, Store};
 use squall_world::Plan;
 
 pub(crate) use self::finding::FindingMetadata;
@@ -75,6 +75,7 @@ fn hunt(args: &HuntArgs, junit: Option<JunitReport>) -> Result<u8, Failure> {
     request.test.warn_about_nearby_node();
     stop::install_handler();
     if request.test.cluster.is_some() {
+        let _launchers = SharedLaunchers::start();
         let outcome = platform::hunt_servers(args, &mut request)?;
         return outcome.print(request.test.is_json, junit, Some(request.started_at.elapsed()));
     }

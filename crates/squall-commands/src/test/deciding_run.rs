@@ -143,10 +143,8 @@ impl DecidingRun {
             Err(failure) if failure.code() == ENVIRONMENT => Err(failure.into_text()),
             Err(failure) => return Err(failure),
             Ok(None) => Err(Obstacle::Divergence.into_text()),
-            // Trial runs would only repeat the same start-up.
-            Ok(Some(run)) if run.judged.livelock().is_some() => Ok(run),
-            Ok(Some(run)) if run.judged.verdict == RunVerdict::Held => Ok(run),
-            Ok(Some(run)) => {
+            Ok(Some((run, true))) => Ok(run),
+            Ok(Some((run, false))) => {
                 let trial = |cluster| find_obstacle(cluster, request.generate_plan(seed));
                 request.cluster.as_ref().and_then(trial).map_or(Ok(run), |it| Err(it.into_text()))
             }
@@ -232,17 +230,22 @@ impl TestRequest {
         }
     }
 
-    /// Runs simulated servers as cheaply as possible, and again in full detail if they fail.
-    /// Returns `None` if the failure does not recur.
+    /// Runs simulated servers as cheaply as possible, and again in full detail if they fail. Also
+    /// returns whether the result needs no trial runs. Returns `None` if a failure does not recur.
     fn simulate_and_save(
         &mut self,
         seed: u64,
         invariants: Option<&str>,
-    ) -> Result<Option<DecidingRun>, Failure> {
-        self.log_options.detail = RunDetail::Brief;
-        let brief = self.run_and_save(&|request| request.generate_plan(seed))?;
+    ) -> Result<Option<(DecidingRun, bool)>, Failure> {
+        (self.log_options.detail, self.log_options.stops_early) = (RunDetail::Brief, true);
+        let brief = match self.run_and_save(&|request| request.generate_plan(seed)) {
+            Err(_) if !stop::is_requested() && SharedLaunchers::stop_reusing() => {
+                return self.simulate_and_save(seed, invariants);
+            }
+            result => result?,
+        };
         if brief.judged.verdict == RunVerdict::Held || stop::is_requested() {
-            return Ok(Some(brief));
+            return Ok(Some((brief, true)));
         }
 
         if let Some(name) = invariants.filter(|_| brief.judged.livelock().is_some()) {
@@ -250,7 +253,16 @@ impl TestRequest {
         }
         self.log_options.detail = RunDetail::WithLines;
         let detailed = self.run_and_save(&|request| request.generate_plan(seed))?;
-        Ok(Some(detailed).filter(|run| run.judged.verdict != RunVerdict::Held))
+        let (verdict, has_repeated) =
+            (detailed.judged.verdict, detailed.judged.hash == brief.judged.hash);
+        if !has_repeated && SharedLaunchers::stop_reusing() && verdict == RunVerdict::Held {
+            return Ok(Some((detailed, true)));
+        }
+
+        // Trial runs would only repeat the same start-up, or show again that runs repeat.
+        let is_conclusive =
+            detailed.judged.livelock().is_some() || has_repeated && verdict == RunVerdict::Broken;
+        Ok((verdict != RunVerdict::Held).then_some((detailed, is_conclusive)))
     }
 
     /// Returns the first seed that does not pass, or the last seed if all pass.

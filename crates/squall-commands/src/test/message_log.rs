@@ -25,6 +25,9 @@ pub(crate) struct LogOptions {
     /// mapping is known to be right, and a shrunk run has too few responses to tell.
     #[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a browser runs no servers"))]
     pub(crate) checks_mapping: bool,
+    /// End the load of servers on the shims once the history has a violation.
+    #[cfg_attr(target_family = "wasm", allow(dead_code, reason = "a browser runs no servers"))]
+    pub(crate) stops_early: bool,
     pub(crate) detail: RunDetail,
 }
 

@@ -108,6 +108,7 @@ fn run_request(
         request.seed = Some(seed);
         platform::log_system_calls(request.generate_plan(seed), node, &request.store)?;
     }
+    let mut _launchers = request.is_simulated_cluster().then(SharedLaunchers::start);
     if request.cluster.is_none() {
         request.timing = request.select_clock(&args.clock, RunPurpose::Test)?;
     } else if request.is_simulated_cluster()
@@ -122,7 +123,6 @@ fn run_request(
     if stop::is_requested() {
         return Ok(INTERRUPTED);
     }
-    let mut _launchers = None;
     if let Some(seeds) = request.seeds.clone().filter(|_| request.settings.has_program()) {
         _launchers = prepare_sweep(&mut request, seeds.start)?;
         if !request.timing.is_virtual() {
@@ -200,7 +200,7 @@ fn run_seed(
     }
     let is_only = request.seeds.is_none() && request.test_count == 1;
     let options = LogOptions { compares_errors: true, checks_mapping: true, ..request.log_options };
-    let options = LogOptions { delivers_reports: is_only, ..options };
+    let options = LogOptions { delivers_reports: is_only, stops_early: true, ..options };
     let progress = platform::show_progress(request, "running");
     let (checked, wall_time) = execute_plan(&mut plan, &run_dir, options)
         .map_err(|failure| unready::clean_up(failure, &plan, &run_dir, &request.store))?;
@@ -269,7 +269,7 @@ pub(crate) fn execute_plan(
     run_dir: &SavedRunDir,
     loud: LogOptions,
 ) -> Result<(CheckedRun, Duration), Failure> {
-    let begun = now();
+    let (begun, whole) = (now(), loud.stops_early.then(|| Plan::clone(plan)));
     run_dir.write_plan(plan)?;
     let trace = Some(MessageLogger::wrap(run_dir.create_trace()?, loud));
     let mut files_read = None;
@@ -295,6 +295,16 @@ pub(crate) fn execute_plan(
         )));
     }
     let checked = check_run(plan, report);
+    // A shortened load must never decide anything but a violation.
+    if let Some(whole) = whole
+        && whole.knobs.clients.finish_us != plan.knobs.clients.finish_us
+        && checked.verdict != RunVerdict::Broken
+        && !stop::is_requested()
+    {
+        *plan = Arc::new(whole);
+        std::fs::remove_dir_all(run_dir.node_log_dir()?)?;
+        return execute_plan(plan, run_dir, LogOptions { stops_early: false, ..loud });
+    }
     if let Some(files) = files_read {
         platform::Recording::add_to(Arc::make_mut(plan), &checked, files);
         run_dir.write_plan(plan)?;

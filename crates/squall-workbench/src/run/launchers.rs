@@ -60,11 +60,17 @@ impl SharedLaunchers {
         Self { _shared: shared }
     }
 
-    /// Makes later runs use ordinary processes, because a program differs under a launcher.
-    pub fn disable() {
-        if let Some(shared) = current() {
-            shared.is_disabled.store(true, Relaxed);
-        }
+    /// Makes later runs use ordinary processes, because a program differs under a launcher. Returns
+    /// whether earlier ones may have used launchers.
+    pub fn disable() -> bool {
+        current().is_some_and(|shared| !shared.is_disabled.swap(true, Relaxed))
+    }
+
+    /// Gives later servers new processes, because one may have failed only in a reused one. Returns
+    /// whether any process has been reused.
+    #[must_use]
+    pub fn stop_reusing() -> bool {
+        Self::pool().is_some_and(|pool| pool.stop_reusing())
     }
 
     /// Returns a share of the current pool, if there is one.

@@ -324,6 +324,18 @@ pub fn check_run(plan: &Plan, report: Report) -> CheckedRun {
     check_report(plan, report, CounterexampleSearch::Find)
 }
 
+/// Returns whether the history of an unfinished run already violates its workload's guarantee. The
+/// other guarantees may only need more time.
+#[must_use]
+pub fn has_violation(plan: &Plan, report: Report) -> bool {
+    // The end of the run may show that an exit explains the violation.
+    if !report.exits.is_empty() {
+        return false;
+    }
+    let checked = check_run_without_minimizing(plan, report);
+    checked.promises.first().is_some_and(|(_, outcome)| outcome.verdict == Verdict::Broken)
+}
+
 /// Like [`check_run`], but does not minimize counterexamples. For runs that produce no report.
 pub(crate) fn check_run_without_minimizing(plan: &Plan, report: Report) -> CheckedRun {
     check_report(plan, report, CounterexampleSearch::Skip)

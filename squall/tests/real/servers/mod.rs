@@ -62,6 +62,7 @@ mod sqlite;
 mod startup_errors;
 #[cfg(target_os = "linux")]
 mod view_power;
+mod warm_starts;
 
 use std::fs;
 

@@ -2,6 +2,8 @@
 
 use std::fs;
 
+use serde_json::Value;
+
 use super::shell_with_set_servers;
 use crate::process::for_each_parallel;
 use crate::shell::{CommandOutput, Shell};
@@ -46,6 +48,26 @@ fn a_failure_replays_and_names_a_source_file_that_has_changed() {
 
     replace_in(&shell, "server.py", "== \"rename-and-sync\"", "== \"rename\"");
     shell.run("replay").assert_code(0).assert_stdout_contains("server.py");
+}
+
+#[test]
+fn the_load_ends_at_the_first_violation() {
+    let shell = Shell::new();
+    let file = r#"workload = "lin-kv"
+time_limit = "60s"
+rate = 20
+recovery = "0s"
+nodes.n = { count = 2, port = 8000, run = "python3 server.py" }
+http.read = { ask = "GET /{key}", 200 = { value = "" } }
+http.write = { ask = "PUT /{key}/{value}", 200 = {} }
+"#;
+    fs::write(shell.path("test.toml"), file).unwrap();
+    fs::write(shell.path("server.py"), include_str!("unreplicated_server.py")).unwrap();
+    test_on_shims(&shell).assert_code(1);
+
+    let plan: Value = serde_json::from_str(&shell.read("store/latest/plan.json")).unwrap();
+    assert!(plan["knobs"]["finish_us"].as_u64().unwrap() <= 5_000_000, "{plan}");
+    shell.run("replay").assert_code(1).assert_stdout_contains("identical run");
 }
 
 #[test]

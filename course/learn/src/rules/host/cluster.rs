@@ -18,6 +18,10 @@ impl ProgramHost {
         }
     }
 
+    pub(in crate::rules) fn share_pool(&self) -> Option<squall_world::ProcessPool> {
+        self.pool.as_ref().map(squall_world::ProcessPool::share)
+    }
+
     /// Returns the rule's temporary directory.
     pub(in crate::rules) fn dir(&self) -> &Path {
         self.dir.path()

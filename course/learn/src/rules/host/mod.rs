@@ -77,7 +77,7 @@ impl Cancellation {
         self.first_failure.fetch_min(self.index, Relaxed);
     }
 
-    fn is_cancelled(&self) -> bool {
+    pub(super) fn is_cancelled(&self) -> bool {
         self.first_failure.load(Relaxed) < self.index
     }
 }
@@ -124,7 +124,8 @@ impl ProgramHost {
             TempDir::with_prefix_in("squall-rule-", parent.unwrap_or_else(std::env::temp_dir))?;
         let service = match &subject {
             TestedProgram::Service(_, engine) => {
-                Some(crate::platform::create_service_harness(*engine, dir.path(), log)?)
+                let pool = pool.as_ref().map(ProcessPool::share);
+                Some(crate::platform::create_service_harness(*engine, dir.path(), log, pool)?)
             }
             TestedProgram::Node(_) => None,
         };

@@ -18,7 +18,7 @@ use mlua::{Error, Lua, Table, Value};
 use squall_history::observations::ObservationLog;
 use squall_machines::{Change, LaunchSpec};
 use squall_terminal::out::shell_quote;
-use squall_world::ProcessSpec;
+use squall_world::{ProcessPool, ProcessSpec};
 
 use self::http::HttpHarness;
 use self::network::Network;
@@ -37,8 +37,9 @@ pub(crate) fn create_service_harness(
     engine: Engine,
     dir: &Path,
     log: Option<ObservationLog>,
+    pool: Option<ProcessPool>,
 ) -> io::Result<Box<dyn ServiceHarness>> {
-    Ok(Box::new(HttpHarness::new(Network::new(engine, dir, log)?)))
+    Ok(Box::new(HttpHarness::new(Network::new(engine, dir, log, pool)?)))
 }
 
 /// Adds the functions for services to the globals, and to the `table` that becomes `host`.

@@ -17,6 +17,7 @@ use squall_machines::{
     Stream,
 };
 use squall_terminal::stop;
+use squall_world::ProcessPool;
 use squall_world::knobs::Backend;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::{Builder, Runtime};
@@ -60,10 +61,15 @@ pub(super) struct Network {
 
 impl Network {
     /// Creates the network of a single service. A simulation keeps its files below `dir`.
-    pub(super) fn new(engine: Engine, dir: &Path, log: Option<ObservationLog>) -> io::Result<Self> {
+    pub(super) fn new(
+        engine: Engine,
+        dir: &Path,
+        log: Option<ObservationLog>,
+        pool: Option<ProcessPool>,
+    ) -> io::Result<Self> {
         let node = Machine { name: "n1".into(), port: Some(SIMULATED_PORT), peer_port: None };
         let config = configure(vec![node], Links::new(1, Duration::ZERO, 0), dir);
-        Self::create(engine, (engine != Engine::RealTime).then_some(config), log)
+        Self::create(engine, (engine != Engine::RealTime).then_some(config), log, pool)
     }
 
     /// Creates a machine for each name. Their logs and a simulation's files are below `dir`.
@@ -71,6 +77,7 @@ impl Network {
         engine: Engine,
         dir: &Path,
         log: Option<ObservationLog>,
+        pool: Option<ProcessPool>,
         names: &[String],
         links: Links,
     ) -> io::Result<Self> {
@@ -81,13 +88,14 @@ impl Network {
             Engine::RealTime => config.backend = Backend::Proxies,
             Engine::Shims | Engine::Layer => config.can_lose_power = true,
         }
-        Self::create(engine, Some(config), log)
+        Self::create(engine, Some(config), log, pool)
     }
 
     fn create(
         engine: Engine,
         config: Option<MachinesConfig>,
         log: Option<ObservationLog>,
+        pool: Option<ProcessPool>,
     ) -> io::Result<Self> {
         let is_simulated = engine != Engine::RealTime;
         let runtime =
@@ -104,7 +112,9 @@ impl Network {
             let machines = if is_simulated {
                 let mut environment = Environment::inherit();
                 if engine == Engine::Shims {
-                    Shims::requested().apply_with_log(&mut environment, log);
+                    // Its processes never run at the same time. Dropping the pool undoes this.
+                    pool.iter().for_each(|_| ProcessPool::pin_thread());
+                    Shims::requested().with_pool(pool).apply_with_log(&mut environment, log);
                 }
                 let simulation = SimulationConfig::new(0, config.logs.clone(), stop::is_requested)
                     .with_environment(environment);

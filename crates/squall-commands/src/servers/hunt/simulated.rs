@@ -39,6 +39,7 @@ pub(crate) fn search(
     let mut simulator = Simulator::new(&request.test)?;
     simulator.compares_boots = !hunt.is_brief;
     simulator.spares_view = hunt.is_brief;
+    simulator.reuses_processes = hunt.is_brief;
     simulator.results = (!hunt.is_brief).then(ResultTally::default);
     let first = hunt.empty_plan(&simulator, request.runs.start);
     let progress = Progress::start(request, "trial run without faults");

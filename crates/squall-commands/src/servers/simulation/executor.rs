@@ -13,7 +13,8 @@ use squall_workbench::server_hunt::{Executor, ServerRun};
 use squall_world::Plan;
 
 use super::{
-    Obstacle, RunOptions, Scratch, find_obstacle_with, run_trial_with, run_with, without_faults,
+    Obstacle, Processes, RunOptions, Scratch, find_obstacle_with, run_trial_with, run_with,
+    without_faults,
 };
 use crate::test::TestRequest;
 
@@ -31,6 +32,8 @@ pub(crate) struct Simulator<'r> {
     pub(crate) compares_boots: bool,
     /// Whether faults leave the files outside `{dir}` alone, whatever the request says.
     pub(crate) spares_view: bool,
+    /// Whether servers may run in processes that have run others.
+    pub(crate) reuses_processes: bool,
     /// The results of the file's HTTP mapping in all runs so far, unless it is known to be right.
     pub(crate) results: Option<ResultTally>,
     has_no_success: AtomicBool,
@@ -50,6 +53,7 @@ impl<'r> Simulator<'r> {
             snapshots,
             compares_boots: true,
             spares_view: false,
+            reuses_processes: false,
             results: None,
             has_no_success: AtomicBool::new(false),
             has_refused_write: AtomicBool::new(false),
@@ -106,7 +110,8 @@ impl<'r> Simulator<'r> {
         self.verify_branch(plan.clone(), runs[0].checked.hash);
         let has_snapshots = self.snapshots.branches() > 0 && self.snapshots.obstacle().is_none();
         if self.compares_boots && !(is_slow && has_snapshots) {
-            runs.push(run_and_check(plan.clone(), RunOptions::default())?);
+            let options = RunOptions { processes: Processes::Cold, ..RunOptions::default() };
+            runs.push(run_and_check(plan.clone(), options)?);
         }
         Ok(runs)
     }
@@ -117,8 +122,12 @@ impl<'r> Simulator<'r> {
         branch_times_us: &[u64],
         is_observed: bool,
     ) -> Result<ServerRun, Failure> {
-        let options =
-            || RunOptions { is_observed, results: self.results.clone(), ..RunOptions::default() };
+        let options = || RunOptions {
+            processes: if self.reuses_processes { Processes::Reused } else { Processes::New },
+            is_observed,
+            results: self.results.clone(),
+            ..RunOptions::default()
+        };
         if plan.knobs.servers.boot.is_some() && self.snapshots.obstacle().is_none() {
             let snapshots = Some(self.snapshots.clone());
             let result =

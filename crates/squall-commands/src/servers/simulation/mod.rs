@@ -1,5 +1,6 @@
 //! Runs the servers of a cluster file in virtual time, and finds out whether that is possible.
 
+mod early_stop;
 mod environment;
 mod executor;
 mod lines;
@@ -27,7 +28,9 @@ use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_terminal::secrets::Masker;
 use squall_terminal::stop;
 use squall_terminal::suggestions::unknown_name_message;
-use squall_workbench::{Job, RunVerdict, SavedRunDir, WorkerPool, WorldBuilder, check_plan};
+use squall_workbench::{
+    Job, RunVerdict, SavedRunDir, SharedLaunchers, WorkerPool, WorldBuilder, check_plan,
+};
 use squall_world::variations::Signal;
 use squall_world::{Bounds, ClockKind, Guard, Plan, ProcessPool, Report};
 use tempfile::TempDir;
@@ -59,8 +62,23 @@ pub(crate) struct Scratch {
     _guard: Guard,
 }
 
+/// The processes in which servers on the shims may run, if the command has launchers.
+#[derive(Clone, Copy, Default)]
+enum Processes {
+    /// Each has its own interpreter.
+    Cold,
+    /// Each is new, but may be forked from a template.
+    #[default]
+    New,
+    /// They may have run other servers, so the caller must confirm a failure.
+    Reused,
+}
+
 #[derive(Default)]
 struct RunOptions<'a> {
+    processes: Processes,
+    /// Whether the load on the shims ends once the history has a violation.
+    stops_early: bool,
     trace: Option<Box<dyn Write>>,
     logs: Option<&'a Path>,
     /// The directory that keeps the changed files, and whether those of the check are delivered.
@@ -150,12 +168,14 @@ pub(crate) fn run_and_save(
     plan: &mut Arc<Plan>,
     trace: Option<Box<dyn Write>>,
     run_dir: &SavedRunDir,
-    LogOptions { delivers_reports, checks_mapping, detail, .. }: LogOptions,
+    LogOptions { delivers_reports, checks_mapping, stops_early, detail, .. }: LogOptions,
 ) -> Result<(Report, Vec<(PathBuf, bool)>), Failure> {
     let logs = run_dir.node_log_dir()?;
     let saved_in = Some((&*run_dir.path, delivers_reports));
     let results = checks_mapping.then(ResultTally::default);
     let options = RunOptions {
+        processes: if detail == RunDetail::Brief { Processes::Reused } else { Processes::New },
+        stops_early,
         trace,
         logs: Some(&logs),
         saved_in,
@@ -271,7 +291,12 @@ fn start(
     environment.snapshots = snapshots;
     environment.snapshot_times_us = branch_times_us.to_vec();
     if let Some(shims) = Shims::of(plan) {
-        shims.apply_with_log(&mut environment, options.observations);
+        let pool = match options.processes {
+            Processes::Cold => None,
+            Processes::New => SharedLaunchers::pool(),
+            Processes::Reused => SharedLaunchers::pool().map(ProcessPool::with_reuse),
+        };
+        shims.with_pool(pool).apply_with_log(&mut environment, options.observations);
     }
     let knobs = &mut Arc::make_mut(plan).knobs.servers;
     knobs.environment = Some(recorded.into());
@@ -290,6 +315,7 @@ fn run_with(plan: &mut Arc<Plan>, mut options: RunOptions<'_>) -> Result<EndedRu
     let (trace, saved_in) = (options.trace.take(), options.saved_in);
     let (is_observed, until_ns) = (options.is_observed, options.until_ns);
     let is_brief = options.detail == RunDetail::Brief;
+    let stops_early = options.stops_early && Shims::of(plan).is_some();
     let mut servers = start(plan, options, unsaved.path())?;
     if is_brief {
         servers.skip_activity_file();
@@ -302,6 +328,7 @@ fn run_with(plan: &mut Arc<Plan>, mut options: RunOptions<'_>) -> Result<EndedRu
     }
     let mut report = match until_ns {
         Some(until_ns) => observed::run_past(world, until_ns),
+        None if stops_early => early_stop::run(world, plan),
         None => world.run(),
     };
     servers.record_fault_targets(Arc::make_mut(plan));
@@ -402,13 +429,22 @@ fn find_obstacle_with(
         Some(simulator) => simulator.make_trial_runs(&plan),
         None => {
             let mut runs = Vec::new();
-            let run = |_: &Job<'_>| {
-                let options = RunOptions { results: results.cloned(), ..RunOptions::default() };
-                run_and_check(plan.clone(), options)
+            let run = |job: &Job<'_>| {
+                let processes = if job.index() == 0 { Processes::New } else { Processes::Cold };
+                let results = results.cloned();
+                run_and_check(plan.clone(), RunOptions { processes, results, ..Default::default() })
             };
             WorkerPool::new(0..2, 2, stop::flag()).run(run, |it| runs.push(it)).map(|()| runs)
         }
     };
+    // The last run is cold, so the launchers may be the reason for a difference.
+    let differ = runs
+        .as_ref()
+        .is_ok_and(|runs| runs.iter().any(|run| run.checked.hash != runs[0].checked.hash));
+    if differ && Shims::of(&plan).is_some() && SharedLaunchers::disable() {
+        return find_obstacle_with(cluster, plan, simulator, results);
+    }
+
     let runs = match runs {
         _ if stop::is_requested() => return None,
         Ok(runs) => runs,
@@ -429,5 +465,5 @@ fn find_obstacle_with(
         // Under other seeds, the servers may need somewhat longer.
         cluster.warm_up_ms.get_or_init(|| (first.last.0 / 1_000_000 + delay_ms) * 5 / 4);
     }
-    runs.iter().any(|run| run.checked.hash != first.hash).then_some(Obstacle::Divergence)
+    differ.then_some(Obstacle::Divergence)
 }

@@ -30,13 +30,15 @@ pub struct Shims {
     layer_problem: Option<String>,
     /// The value of `SQUALL_RECORD`, in a replay for the debugger.
     recorder: Option<String>,
+    /// The source of warm processes.
+    pool: Option<Arc<ProcessPool>>,
 }
 
 impl Shims {
     /// Returns the shims as `--engine shims` selects them. They then also run shell scripts.
     #[must_use]
     pub const fn requested() -> Self {
-        Self { layer_problem: None, recorder: None }
+        Self { layer_problem: None, recorder: None, pool: None }
     }
 
     /// Applies `--engine`. Returns `None` for the layer, which may be missing.
@@ -46,9 +48,11 @@ impl Shims {
                 Err(Failure::usage("--engine shims cannot run the images of a Compose file"))
             }
             "shims" => Ok(Some(Self::requested())),
-            "auto" if !is_compose => Ok(Simulation::check()
-                .err()
-                .map(|why| Self { layer_problem: Some(why), recorder: None })),
+            "auto" if !is_compose => Ok(Simulation::check().err().map(|why| Self {
+                layer_problem: Some(why),
+                recorder: None,
+                pool: None,
+            })),
             "auto" | "layer" => Ok(None),
             other => Err(Failure::usage(unknown_name_message("--engine", other, &ENGINES))),
         }
@@ -56,12 +60,18 @@ impl Shims {
 
     pub(crate) fn of(plan: &Plan) -> Option<Self> {
         let Engine::Shims { layer_problem } = plan.knobs.servers.engine.clone()?;
-        Some(Self { layer_problem, recorder: None })
+        Some(Self { layer_problem, recorder: None, pool: None })
     }
 
     pub(crate) fn add_to(&self, plan: &mut Plan) {
         let layer_problem = self.layer_problem.clone();
         plan.knobs.servers.engine = Some(Engine::Shims { layer_problem });
+    }
+
+    /// Starts the programs from a pool's warm processes, where that is possible.
+    #[must_use]
+    pub fn with_pool(self, pool: Option<ProcessPool>) -> Self {
+        Self { pool: pool.map(Arc::new), ..self }
     }
 
     /// Makes the programs of a simulation run on the shims.
@@ -107,6 +117,9 @@ impl ShimLauncher for Shims {
                     .to_owned());
             }
         }
+        if self.pool().is_some() {
+            servers::add_launcher(&mut command.env);
+        }
         servers::add_variables(&mut command.env, self.recorder.as_deref())
             .map_err(|error| format!("needs squall's cache, which cannot be written ({error})"))
     }
@@ -126,6 +139,11 @@ impl ShimLauncher for Shims {
             }
             other => format!("is written in Go, and its build failed: {other}"),
         })
+    }
+
+    fn pool(&self) -> Option<&ProcessPool> {
+        // A recorder must see its program from the start.
+        self.pool.as_deref().filter(|_| self.recorder.is_none())
     }
 }
 

@@ -8,6 +8,7 @@
 //! The plan's `shim` knob selects this. A shim stops the program before
 //! anything that it cannot simulate.
 
+mod build_notice;
 mod cache;
 #[doc(hidden)]
 pub mod course_hooks;
@@ -15,6 +16,9 @@ pub mod course_hooks;
 pub mod debugging;
 pub(crate) mod file_hooks;
 mod go;
+#[cfg(not(target_family = "wasm"))]
+#[doc(hidden)]
+pub mod handoff;
 pub(crate) mod layer;
 mod loader;
 mod nodejs;
@@ -34,6 +38,7 @@ use std::{error, fmt};
 
 use squall_world::{ClockKind, NetworkPlan, Plan, ProcessSpec, SHIM_VARIABLE};
 
+pub use self::build_notice::BuildNotice;
 pub use self::cache::cache_dir;
 pub use self::go::go_test_variables;
 pub(crate) use self::go::is_go_binary;

@@ -11,10 +11,17 @@ use std::sync::OnceLock;
 use squall_world::ProcessSpec;
 
 use super::loader::{self, Part};
-use super::{ProgramError, cache, first_line, go, scripts};
+use super::{ProgramError, cache, first_line, go, scripts, self_test};
 
 /// The variable with the script that runs a Go program. It is set only on the shims.
 pub const GO_RUNNER_VARIABLE: &str = "SQUALL_GO";
+
+/// The variable with the path of squall, which is set if there are warm processes.
+const LAUNCHER_VARIABLE: &str = "SQUALL_LAUNCHER";
+/// The shell words that offer the command after them to the warm processes, if there are any.
+pub const LAUNCHER_WORDS: &str = r#"${SQUALL_LAUNCHER:+"$SQUALL_LAUNCHER" __launch}"#;
+/// The same for a command without `exec`. Only a shell that does not wait can be replaced.
+const EXEC_LAUNCHER_WORDS: &str = r#"${SQUALL_LAUNCHER:+exec "$SQUALL_LAUNCHER" __launch}"#;
 
 /// The words that only lead up to the program.
 const PREFIXES: [&str; 7] = ["exec", "env", "if", "then", "else", "while", "do"];
@@ -52,8 +59,9 @@ pub fn inspect_command(command: &str, directory: &Path, search_path: &OsStr) -> 
 
     let mut directory = directory.to_owned();
     let mut parts = Vec::new();
-    for part in command.split("&&") {
-        match inspect_simple_command(part, &mut directory, search_path) {
+    let last = command.matches("&&").count();
+    for (index, part) in command.split("&&").enumerate() {
+        match inspect_simple_command(part, &mut directory, search_path, index == last) {
             ServerCommand::Supported(adapted) => parts.push(adapted),
             other => return other,
         }
@@ -65,7 +73,7 @@ pub fn inspect_command(command: &str, directory: &Path, search_path: &OsStr) -> 
 fn inspect_script(script: &str, directory: &Path, search_path: &OsStr) -> ServerCommand {
     let mut directory = directory.to_owned();
     for part in script.split(SEPARATORS) {
-        match inspect_simple_command(part, &mut directory, search_path) {
+        match inspect_simple_command(part, &mut directory, search_path, false) {
             ServerCommand::Supported(adapted) if adapted != part => {
                 return ServerCommand::Unsupported("starts Go from a shell script".to_owned());
             }
@@ -80,6 +88,7 @@ fn inspect_simple_command(
     text: &str,
     directory: &mut PathBuf,
     search_path: &OsStr,
+    is_last: bool,
 ) -> ServerCommand {
     let unsupported = ServerCommand::Unsupported;
     let Some(words) = shlex::split(text) else { return ServerCommand::Script };
@@ -93,17 +102,27 @@ fn inspect_simple_command(
     let assigns_path = words.iter().any(|word| word.starts_with("PATH="));
     let is_prefix = |word: &&String| PREFIXES.contains(&word.as_str()) || word.contains('=');
     let start = words.iter().take_while(is_prefix).count();
+    let has_prefix = |name: &str| words[..start].iter().any(|word| word == name);
+    let launcher = match (has_prefix("exec"), has_prefix("env")) {
+        (true, _) => Some(LAUNCHER_WORDS),
+        (false, false) => Some(EXEC_LAUNCHER_WORDS),
+        (false, true) => None,
+    };
+    let launcher = launcher.filter(|_| is_last);
     let words: Vec<_> = words[start..].iter().map(String::as_str).collect();
-    let with_go_runner = |replaced: usize| {
+    let with_words = |inserted: &str, replaced: usize| {
         // Only the words up to the program change, so that the shell still expands the others.
         let mut tokens: Vec<_> = text.trim_start().splitn(start + replaced + 1, ' ').collect();
-        let runner = format!("sh \"${GO_RUNNER_VARIABLE}\"");
         let is_plain = |token: &&str| !token.is_empty() && !token.contains(['"', '\'']);
         if tokens.len() <= start + replaced || !tokens[..start + replaced].iter().all(is_plain) {
-            return ServerCommand::Script;
+            return None;
         }
-        tokens.splice(start..start + replaced, [runner.as_str()]);
-        ServerCommand::Supported(format!(" {}", tokens.join(" ")))
+        tokens.splice(start..start + replaced, [inserted]);
+        Some(ServerCommand::Supported(format!(" {}", tokens.join(" "))))
+    };
+    let with_go_runner = |replaced: usize| {
+        let runner = format!("sh \"${GO_RUNNER_VARIABLE}\"");
+        with_words(&runner, replaced).unwrap_or(ServerCommand::Script)
     };
 
     match words[..] {
@@ -135,6 +154,8 @@ fn inspect_simple_command(
                 let mut flags = flags.chain(shebang.split_whitespace());
                 if let Some(flag) = flags.find(|flag| ISOLATING_FLAGS.contains(flag)) {
                     return unsupported(format!("runs Python with {flag}"));
+                } else if let Some(adapted) = launcher.and_then(|words| with_words(words, 0)) {
+                    return adapted;
                 }
             } else if scripts::is_script(&program) {
                 return ServerCommand::Script;
@@ -197,6 +218,11 @@ pub fn add_variables(
     Ok(())
 }
 
+/// Makes the commands that have [`LAUNCHER_WORDS`] ask for a warm process.
+pub fn add_launcher(env: &mut Vec<(OsString, OsString)>) {
+    env.extend(self_test::squall_path().map(|path| (LAUNCHER_VARIABLE.into(), path.into())));
+}
+
 /// Returns the build with the shim for a Go binary or package. With the settings of a `recorder`,
 /// it is a recorded one.
 ///
@@ -227,11 +253,17 @@ mod tests {
     }
 
     #[test]
-    fn interpreters_run_as_they_are() {
-        for command in
-            ["exec python3 -u app.py >&2", "PORT=1 uvicorn app:app", "cd bin && ./python3 x"]
-        {
-            assert_eq!(inspect(command), ServerCommand::Supported(command.to_owned()));
+    fn interpreters_get_the_launcher() {
+        for (command, adapted) in [
+            ("exec python3 -u app.py >&2", " exec LAUNCH python3 -u app.py >&2"),
+            ("PORT=1 uvicorn app:app", " PORT=1 EXEC uvicorn app:app"),
+            ("cd bin && ./python3 x", "cd bin && EXEC ./python3 x"),
+            ("python3 a && python3 b", "python3 a && EXEC python3 b"),
+            ("NAME='a b' python3 x", "NAME='a b' python3 x"),
+        ] {
+            let adapted = adapted.replace("LAUNCH", LAUNCHER_WORDS);
+            let adapted = adapted.replace("EXEC", EXEC_LAUNCHER_WORDS);
+            assert_eq!(inspect(command), ServerCommand::Supported(adapted));
         }
     }
 

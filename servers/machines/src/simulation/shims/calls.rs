@@ -41,7 +41,7 @@ impl ShimMachine {
                 let binary = self.launcher.build(path)?;
                 ShimResponse::with_payload([binary.as_os_str().as_bytes(), b"\n"].concat())
             }
-            Call::Record => unreachable!("the caller passes events on without a response"),
+            Call::Launch | Call::Record => unreachable!("the model does not notice these"),
             Call::File(call) => self.answer_on_files(call)?,
             Call::Socket(call, payload) => self.kernel.call_socket(pid, call, payload),
             Call::Unknown => {

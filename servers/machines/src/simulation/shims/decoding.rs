@@ -23,6 +23,8 @@ pub(super) enum Call<'a> {
     /// The program is about to do what these words describe, which cannot be simulated.
     Escape(&'a [u8]),
     Build(&'a Path),
+    /// The shell is about to execute the interpreter that the payload describes.
+    Launch,
     /// The payload has a recorder's events.
     Record,
     File(FileCall<'a>),
@@ -59,6 +61,7 @@ impl<'a> Call<'a> {
             ["threads"] => Self::Threads,
             ["escape"] => Self::Escape(payload),
             ["build"] => Self::Build(as_path(payload)),
+            ["launch"] => Self::Launch,
             ["record"] => Self::Record,
             ["change"] => Self::File(FileCall::Change(as_path(payload))),
             ["changed"] => Self::File(FileCall::Changed(as_path(payload))),

@@ -26,6 +26,7 @@ use std::{fmt, fs, io};
 use squall_collections::SortedMap;
 use squall_history::observations::{ObservationLog, ProcessEvent};
 use squall_kernel::{Command, Config, Frame, Segment, ShimKernel, ShimResponse, TURN_NS, Turn};
+use squall_world::ProcessPool;
 
 use self::data_dir::DataDir;
 use self::decoding::Call;
@@ -52,6 +53,9 @@ pub trait ShimLauncher: fmt::Debug + Send + Sync + RefUnwindSafe {
     /// # Errors
     /// Like [`ShimLauncher::prepare`].
     fn build(&self, path: &Path) -> Result<PathBuf, String>;
+
+    /// Returns the source of warm processes, if there is one.
+    fn pool(&self) -> Option<&ProcessPool>;
 }
 
 /// A command that is about to start on the shims. Its paths are the real ones.
@@ -165,7 +169,7 @@ impl ShimMachine {
                 Some(Frame::Spawn { command }) => self.spawn(&command)?,
                 _ => {
                     self.programs.keys().for_each(|pid| self.observe(*pid, ProcessEvent::Ended));
-                    self.programs.clear();
+                    self.kill_programs();
                 }
             }
         }
@@ -181,6 +185,16 @@ impl ShimMachine {
         let mut reply = self.kernel.end_turn();
         reply.frames.splice(..0, self.frames.drain(..));
         Ok(reply)
+    }
+
+    fn kill_programs(&mut self) {
+        let programs = std::mem::take(&mut self.programs).into_values();
+        let waiting = programs.filter_map(|program| program.pending.and(program.process));
+        for process in waiting {
+            if let Some(pool) = self.launcher.pool() {
+                process.release(pool);
+            }
+        }
     }
 
     fn spawn(&mut self, command: &Command) -> Result<(), String> {
@@ -254,6 +268,11 @@ impl ShimMachine {
             match Call::decode(&raw)? {
                 // It has no response, and the model does not notice it.
                 Call::Record => self.observe(pid, ProcessEvent::Recorded(raw.payload)),
+                // It takes no virtual time either, so that a warm start is the same as a cold one.
+                Call::Launch => {
+                    let process = program.process.as_mut().expect("it has called");
+                    process.launch(&raw.payload, self.launcher.pool(), self.paths.temp_dir());
+                }
                 _ if program.futile_reads.is_endless() => {
                     return self.hang(pid, "keeps reading from a socket that has no more data");
                 }
@@ -305,6 +324,12 @@ impl ShimMachine {
             }
             self.frames.push(frame);
         }
+    }
+}
+
+impl Drop for ShimMachine {
+    fn drop(&mut self) {
+        self.kill_programs();
     }
 }
 

@@ -3,21 +3,15 @@
 use std::fmt::Write as _;
 use std::fs::File;
 use std::io::{self, Read, Write};
-use std::os::fd::OwnedFd;
 use std::os::unix::fs::FileExt;
-use std::os::unix::net::UnixStream;
-use std::os::unix::process::{CommandExt, ExitStatusExt};
+use std::os::unix::process::ExitStatusExt;
 use std::path::Path;
-use std::process::{Child, Command};
+use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use nix::errno::Errno;
-use nix::sys::signal::{Signal, killpg};
-use nix::sys::wait::waitpid;
-use nix::unistd::Pid;
 use squall_kernel::ShimResponse;
-use squall_world::{LockedSpawn, process_cpu_time, with_spawn_lock};
+use squall_world::{LaunchCall, ProcessPool, ServerProcess, ServerStart, process_cpu_time};
 
 use super::ShimCommand;
 
@@ -43,13 +37,11 @@ const OUTPUT_BYTES_MAX: u64 = 16 << 20;
 
 /// Dropping it kills all processes of the command.
 pub(super) struct Process {
-    shell: Child,
-    channel: UnixStream,
+    real: ServerProcess,
     /// Its first `filled` bytes have been received. Clearing it would take longer than a call.
     input: Vec<u8>,
     filled: usize,
-    /// The standard output and the standard error, and how much of them has been taken.
-    output: File,
+    /// How much of the standard output and the standard error has been taken.
     taken: u64,
     /// The real ID of the program that has the shim.
     program: Option<u32>,
@@ -79,27 +71,43 @@ struct Watch {
 
 impl Process {
     pub(super) fn spawn(command: &ShimCommand, temp_dir: &Path) -> io::Result<Self> {
-        let output = tempfile::Builder::new().append(true).tempfile_in(temp_dir)?.into_file();
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", &command.script]).current_dir(&command.cwd);
         shell.env_clear().envs(command.env.iter().cloned());
-        shell.stdout(output.try_clone()?).stderr(output.try_clone()?);
 
-        // In its own process group, it gets no Ctrl-C. A shim exits once squall's end is closed.
-        let (channel, stdin) = with_spawn_lock(UnixStream::pair)?;
-        channel.set_read_timeout(Some(POLL_INTERVAL))?;
-        let shell = shell.stdin(OwnedFd::from(stdin)).process_group(0).spawn_locked()?;
-        let input = Vec::new();
-        Ok(Self {
-            shell,
-            channel,
-            input,
-            filled: 0,
-            output,
-            taken: 0,
-            program: None,
-            is_starting: true,
-        })
+        // A shim exits once squall's end of the channel is closed.
+        Self::new(ServerProcess::spawn(shell, create_output(temp_dir)?)?)
+    }
+
+    fn new(real: ServerProcess) -> io::Result<Self> {
+        real.channel.set_read_timeout(Some(POLL_INTERVAL))?;
+        Ok(Self { real, input: Vec::new(), filled: 0, taken: 0, program: None, is_starting: true })
+    }
+
+    /// Answers the call `launch`, or continues the command in a warm process.
+    pub(super) fn launch(&mut self, payload: &[u8], pool: Option<&ProcessPool>, temp_dir: &Path) {
+        let call = serde_json::from_slice::<LaunchCall>(payload).ok();
+        let start = match call.and_then(|call| call.replacing(&self.real)).zip(pool) {
+            Some((invocation, pool)) => pool.start_server(invocation, &|| create_output(temp_dir)),
+            None => ServerStart::Cold,
+        };
+        let is_reusable = match start {
+            ServerStart::Warm(real) => match Self::new(real) {
+                Ok(warm) => return *self = warm,
+                Err(_) => false,
+            },
+            ServerStart::Reusable(key) => {
+                self.real.keep_for(key);
+                true
+            }
+            ServerStart::Cold => false,
+        };
+        self.respond(&[], &ShimResponse::with_values(u8::from(is_reusable).to_string()));
+    }
+
+    /// Ends a program that is waiting for a response. The pool may keep its process.
+    pub(super) fn release(self, pool: &ProcessPool) {
+        pool.release_server(self.real);
     }
 
     /// Notes that the command has started another program with a shim.
@@ -120,7 +128,7 @@ impl Process {
         }
 
         // If the program has been killed from outside, the next read shows that.
-        self.channel.write_all(&[line.as_bytes(), b"\n", &response.payload].concat()).ok();
+        self.real.channel.write_all(&[line.as_bytes(), b"\n", &response.payload].concat()).ok();
     }
 
     /// Waits until the program makes a call, ends or hangs.
@@ -135,7 +143,7 @@ impl Process {
             }
 
             self.input.resize(self.input.len().max(self.filled + CHUNK_BYTES), 0);
-            match self.channel.read(&mut self.input[self.filled..]) {
+            match self.real.channel.read(&mut self.input[self.filled..]) {
                 Ok(0) => return self.await_exit(is_cancelled),
                 Ok(count) => self.filled += count,
                 Err(_) if is_cancelled() => return Err("was interrupted".to_owned()),
@@ -154,16 +162,16 @@ impl Process {
     /// Returns the output since the previous call.
     pub(super) fn take_output(&mut self) -> Vec<u8> {
         // This runs after every call, and there is rarely any.
-        if self.output.read_at(&mut [0], self.taken).unwrap_or(0) == 0 {
+        if self.real.output.read_at(&mut [0], self.taken).unwrap_or(0) == 0 {
             return Vec::new();
         }
-        let length = self.output.metadata().map_or(self.taken, |metadata| metadata.len());
+        let length = self.real.output.metadata().map_or(self.taken, |metadata| metadata.len());
         let count = length.saturating_sub(self.taken).min(OUTPUT_BYTES_MAX);
         let mut bytes = vec![0; usize::try_from(count).unwrap_or(0)];
-        self.output.read_exact_at(&mut bytes, self.taken).ok();
+        self.real.output.read_exact_at(&mut bytes, self.taken).ok();
 
         self.taken = length;
-        if length > OUTPUT_BYTES_MAX && self.output.set_len(0).is_ok() {
+        if length > OUTPUT_BYTES_MAX && self.real.output.set_len(0).is_ok() {
             self.taken = 0;
         }
         bytes
@@ -221,7 +229,7 @@ impl Process {
     fn await_exit(&mut self, is_cancelled: fn() -> bool) -> Result<Event, String> {
         let begun = Instant::now();
         while begun.elapsed() < BLOCKED_TIME_MAX && !is_cancelled() {
-            if let Ok(Some(status)) = self.shell.try_wait() {
+            if let Some(status) = self.real.try_wait() {
                 return Ok(Event::Exit(status.into_raw().cast_unsigned()));
             }
             std::thread::sleep((begun.elapsed() / 4).min(POLL_INTERVAL));
@@ -230,15 +238,8 @@ impl Process {
     }
 }
 
-impl Drop for Process {
-    fn drop(&mut self) {
-        let group = self.shell.id().cast_signed();
-        killpg(Pid::from_raw(group), Signal::SIGKILL).ok();
-        self.shell.wait().ok();
-
-        // If this process adopts orphans, the others are now its children.
-        while let Ok(_) | Err(Errno::EINTR) = waitpid(Pid::from_raw(-group), None) {}
-    }
+fn create_output(temp_dir: &Path) -> io::Result<File> {
+    Ok(tempfile::Builder::new().append(true).tempfile_in(temp_dir)?.into_file())
 }
 
 fn is_transient(error: &io::Error) -> bool {

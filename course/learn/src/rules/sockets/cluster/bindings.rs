@@ -73,7 +73,8 @@ fn create_cluster(host: &mut ProgramHost, names: &[String]) -> Result<Rc<Cluster
     let log = host.switch_to_cluster(names);
 
     let links = Links::new(names.len(), LATENCY, 0);
-    let network = Network::for_cluster(engine, host.dir(), log, names, links.clone())?;
+    let network =
+        Network::for_cluster(engine, host.dir(), log, host.share_pool(), names, links.clone())?;
     let mut harness = HttpHarness::new(network);
     let cluster = Rc::new(Cluster::new(Rc::clone(&harness.network), links, launcher));
     harness.cluster = Some(Rc::clone(&cluster));

@@ -41,6 +41,11 @@ pub fn enable() {
     }
 }
 
+/// Returns the path of the `squall` command, if this process is one.
+pub(super) fn squall_path() -> Option<&'static Path> {
+    SQUALL.get().map(PathBuf::as_path)
+}
+
 fn is_running() -> bool {
     std::env::var_os(RUNNING_VARIABLE).is_some()
 }

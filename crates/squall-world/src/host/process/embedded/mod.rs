@@ -136,6 +136,19 @@ impl ProcessPool {
         Self
     }
 
+    #[must_use]
+    pub const fn with_reuse(self) -> Self {
+        self
+    }
+
+    pub const fn reuse_count(&self) -> u64 {
+        0
+    }
+
+    pub const fn stop_reusing(&self) -> bool {
+        false
+    }
+
     pub const fn unpin_thread() {}
 
     pub const fn pin_thread() {}

@@ -75,7 +75,7 @@ pub(super) use self::channel::LineChannel;
 pub use self::cpu::process_cpu_time;
 pub use self::guard::{Guard, guard_main, remove_tree};
 pub use self::orphans::Reaper;
-pub use self::pool::ProcessPool;
+pub use self::pool::{Invocation, LaunchCall, ProcessPool, ReuseKey, ServerProcess, ServerStart};
 pub(super) use self::probe::probe;
 
 /// All processes of one run, with the thread that reads from them and the guard that cleans them

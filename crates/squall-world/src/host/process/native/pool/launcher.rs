@@ -26,9 +26,13 @@ use crate::host::process::start::{HASH_SEED_VARIABLE, HUNT_VARIABLE, find_in_pat
 /// The course's hooks are installed only if this is set, but each copy has its own path in it.
 const SYNC_LOG_VARIABLE: &str = "SQUALL_SYNC_LOG";
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Interpreter {
+    Python,
+    Node,
+}
+
 pub(super) struct Launcher {
-    /// The interpreter's name, without a version number.
-    interpreter: &'static str,
     flags: &'static [&'static str],
     /// The names and contents of its source files, beginning with the main one.
     files: &'static [squall_runtimes::File],
@@ -48,24 +52,20 @@ pub(super) struct LaunchCommand {
     directory: PathBuf,
 }
 
-static LAUNCHERS: [Launcher; 2] = [
-    Launcher {
-        interpreter: "python",
-        flags: &[],
-        files: squall_runtimes::python::LAUNCHER,
-        starts_max: 5_000,
-        has_template: true,
-        copy_variables: &[],
-    },
-    Launcher {
-        interpreter: "node",
-        flags: &["--experimental-vm-modules", "--no-warnings"],
-        files: squall_runtimes::node::LAUNCHER,
-        starts_max: 1_000,
-        has_template: false,
-        copy_variables: &[HASH_SEED_VARIABLE, HUNT_VARIABLE, "SQUALL_ASSERTIONS"],
-    },
-];
+static PYTHON: Launcher = Launcher {
+    flags: &[],
+    files: squall_runtimes::python::LAUNCHER,
+    starts_max: 5_000,
+    has_template: true,
+    copy_variables: &[],
+};
+static NODE: Launcher = Launcher {
+    flags: &["--experimental-vm-modules", "--no-warnings"],
+    files: squall_runtimes::node::LAUNCHER,
+    starts_max: 1_000,
+    has_template: false,
+    copy_variables: &[HASH_SEED_VARIABLE, HUNT_VARIABLE, "SQUALL_ASSERTIONS"],
+};
 
 impl LaunchCommand {
     /// Returns the command for a program, after writing its launcher's source to `dir`. Returns
@@ -73,12 +73,7 @@ impl LaunchCommand {
     pub(super) fn for_spec(spec: &ProcessSpec, dir: &Path) -> Option<Self> {
         let (interpreter, arguments) = split_command(spec)?;
         let (launcher, program) = interpreter;
-        let file = dir.join(launcher.files[0].0);
-        if !file.exists() {
-            for (name, source) in launcher.files {
-                fs::write(dir.join(name), source).ok()?;
-            }
-        }
+        let file = launcher.write_files(dir)?;
         let flags = launcher.flags.iter().map(OsString::from);
         let args = flags.chain([file.into()]).chain(arguments).collect();
         let directory = spec.directory.clone().unwrap_or_else(|| dir.to_owned());
@@ -133,18 +128,42 @@ impl LaunchCommand {
     }
 }
 
+impl Interpreter {
+    /// Recognizes an interpreter by its file name, which may have a version number.
+    pub(super) fn named(program: &Path) -> Option<Self> {
+        let name = program.file_name()?.to_str()?;
+        match name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.') {
+            "python" => Some(Self::Python),
+            "node" => Some(Self::Node),
+            _ => None,
+        }
+    }
+}
+
 impl Launcher {
-    fn for_interpreter(interpreter: &Path) -> Option<&'static Self> {
-        let name = interpreter.file_name()?.to_str()?;
-        let name = name.trim_end_matches(|c: char| c.is_ascii_digit() || c == '.');
-        LAUNCHERS.iter().find(|launcher| launcher.interpreter == name)
+    pub(super) const fn of(interpreter: Interpreter) -> &'static Self {
+        match interpreter {
+            Interpreter::Python => &PYTHON,
+            Interpreter::Node => &NODE,
+        }
+    }
+
+    /// Writes the source files, unless they exist. Returns the path of the main one.
+    pub(super) fn write_files(&self, dir: &Path) -> Option<PathBuf> {
+        let main = dir.join(self.files[0].0);
+        if !main.exists() {
+            for (name, source) in self.files {
+                fs::write(dir.join(name), source).ok()?;
+            }
+        }
+        Some(main)
     }
 }
 
 /// Splits a command into its interpreter and the interpreter's arguments, which begin with a
 /// script.
 fn split_command(spec: &ProcessSpec) -> Option<((&'static Launcher, PathBuf), Vec<OsString>)> {
-    if let Some(launcher) = Launcher::for_interpreter(&spec.program)
+    if let Some(launcher) = Interpreter::named(&spec.program).map(Launcher::of)
         && spec.args.first().is_some_and(|script| Path::new(script).is_absolute())
     {
         return Some(((launcher, spec.program.clone()), spec.args.clone()));
@@ -152,7 +171,7 @@ fn split_command(spec: &ProcessSpec) -> Option<((&'static Launcher, PathBuf), Ve
     let line = first_line(&spec.program)?;
     let words: Vec<&str> = line.strip_prefix("#!")?.split_whitespace().collect();
     let (["/usr/bin/env", name] | [name]) = words[..] else { return None };
-    let launcher = Launcher::for_interpreter(Path::new(name))?;
+    let launcher = Launcher::of(Interpreter::named(Path::new(name))?);
     let here = spec.directory.as_deref().unwrap_or(Path::new("."));
     let program = resolve_script_interpreter(&spec.program, here).or_else(|| find_in_path(name))?;
     let script = std::path::absolute(&spec.program).ok()?.into();

@@ -8,6 +8,7 @@
 
 mod channel;
 mod launcher;
+mod servers;
 mod template;
 mod transport;
 mod worker;
@@ -15,13 +16,14 @@ mod worker;
 use std::fmt;
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, Weak};
 
 use rustix::process::Pid;
 
 pub(super) use self::channel::PooledChannel;
 use self::launcher::LaunchCommand;
+pub use self::servers::{Invocation, LaunchCall, ReuseKey, ServerProcess, ServerStart};
 use self::template::Template;
 use self::transport::PooledTransport;
 use self::worker::Worker;
@@ -42,6 +44,8 @@ const MEMORY_DIR_BYTES_MIN: u64 = 1 << 30;
 pub struct ProcessPool {
     state: Arc<PoolState>,
     is_abandoned: Arc<AtomicBool>,
+    /// Whether a server may run in a process that has run another.
+    reuses: bool,
 }
 
 struct PoolState {
@@ -53,10 +57,16 @@ struct PoolState {
     /// Each template lives as long as one of its launchers, whose identity is the key.
     templates: Mutex<Vec<(String, Weak<Template>)>>,
     idle: Mutex<Vec<Worker>>,
+    /// The templates of servers, by their identity.
+    server_templates: Mutex<Vec<(String, Arc<Template>)>>,
+    idle_servers: Mutex<Vec<ServerProcess>>,
+    allows_reuse: AtomicBool,
+    reuse_count: AtomicU64,
     cleanup: Arc<Cleanup>,
 }
 
 /// Kills the processes that are left when the pool is dropped, or when squall dies.
+#[derive(Debug)]
 struct Cleanup {
     /// The mark of all processes.
     run_id: String,
@@ -80,15 +90,39 @@ impl ProcessPool {
             commands: Mutex::default(),
             templates: Mutex::default(),
             idle: Mutex::default(),
+            server_templates: Mutex::default(),
+            idle_servers: Mutex::default(),
+            allows_reuse: true.into(),
+            reuse_count: AtomicU64::default(),
             cleanup: Arc::new(Cleanup { run_id, guard: Mutex::new(guard) }),
         };
-        Self { state: Arc::new(state), is_abandoned: Arc::default() }
+        Self { state: Arc::new(state), is_abandoned: Arc::default(), reuses: false }
     }
 
     /// Returns a pool with the same launchers, for runs that are abandoned independently.
     #[must_use]
     pub fn share(&self) -> Self {
-        Self { state: Arc::clone(&self.state), is_abandoned: Arc::default() }
+        Self { state: Arc::clone(&self.state), is_abandoned: Arc::default(), reuses: self.reuses }
+    }
+
+    /// Lets servers run in processes that have run others. The caller must confirm each failure
+    /// without that.
+    #[must_use]
+    pub const fn with_reuse(mut self) -> Self {
+        self.reuses = true;
+        self
+    }
+
+    /// Returns the number of servers that have run in a reused process, in any share of this pool.
+    #[must_use]
+    pub fn reuse_count(&self) -> u64 {
+        self.state.reuse_count.load(Ordering::Relaxed)
+    }
+
+    /// Ends the reuse in all shares of this pool. Returns whether that makes a difference.
+    #[must_use]
+    pub fn stop_reusing(&self) -> bool {
+        self.state.allows_reuse.swap(false, Ordering::Relaxed) && self.reuse_count() > 0
     }
 
     /// Creates the host for one node. Its stderr is scanned for exceptions, but not saved.

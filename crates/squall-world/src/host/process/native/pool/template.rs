@@ -1,15 +1,16 @@
-//! An interpreter that has loaded a script's imports, and forks a launcher for each node.
+//! An interpreter that has loaded a script's imports, and forks a launcher for each node, or a
+//! process for each server.
 //!
 //! Python fixes its hash seed when it starts, so each seed needs an interpreter. With a template,
 //! it needs only one, however many nodes and threads there are.
 //!
-//! The template's standard input is a socket. Each request and response is a process ID:
+//! The template's standard input is a socket. Each request and response is a number:
 //!
 //! ```text
-//! squall    0, with the three standard streams of a new launcher
-//! template  the launcher's ID, which is also that of its process group
-//! squall    that ID, after it has killed the group
-//! template  that ID, after it has reaped the launcher
+//! squall    0, with the three standard streams of a new child
+//! template  the child's ID, which is also that of its process group
+//! squall    that ID, after it has killed the group, or its negative to reap without waiting
+//! template  the child's status, or -1 if it is still running
 //! ```
 
 use std::io::{self, IoSlice, Read};
@@ -23,10 +24,11 @@ use rustix::net::{SendAncillaryBuffer, SendAncillaryMessage, SendFlags, sendmsg}
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use super::super::child::lock;
-use super::super::{ProcessSpec, SpawnMode, with_spawn_lock};
+use super::super::with_spawn_lock;
 use super::Cleanup;
 use super::worker::CONTROL_TIMEOUT;
 
+#[derive(Debug)]
 pub(super) struct Template {
     child: Child,
     /// `None` after a failed request, whose response could be taken for the next one.
@@ -35,28 +37,31 @@ pub(super) struct Template {
 }
 
 impl Template {
+    /// `spawn` starts the interpreter in a new process group, with these standard streams.
     pub(super) fn spawn(
         cleanup: &Arc<Cleanup>,
-        command: &ProcessSpec,
-        variables: &[(&str, String)],
+        spawn: impl FnOnce([Stdio; 3]) -> Option<Child>,
     ) -> Option<Self> {
         let (socket, theirs) = with_spawn_lock(UnixStream::pair).ok()?;
         socket.set_read_timeout(Some(CONTROL_TIMEOUT)).ok()?;
 
-        let streams = [OwnedFd::from(theirs).into(), Stdio::piped(), Stdio::piped()];
-        let run = (cleanup.run_id.as_str(), SpawnMode::AmongOthers);
-        let child = command.spawn_with_streams(run, variables, streams).ok()?;
+        let child = spawn([OwnedFd::from(theirs).into(), Stdio::piped(), Stdio::piped()])?;
         cleanup.register(Pid::from_child(&child));
         Some(Self { child, socket: Mutex::new(Some(socket)), cleanup: Arc::clone(cleanup) })
     }
 
-    /// Starts a launcher. Its ID stays reserved until [`Template::reap`].
+    /// Starts a child. Its ID stays reserved until [`Template::reap`].
     pub(super) fn fork(&self, streams: [BorrowedFd<'_>; 3]) -> Option<Pid> {
         self.call(0, &streams).filter(|pid| *pid > 1).and_then(Pid::from_raw)
     }
 
-    pub(super) fn reap(&self, launcher: Pid) {
-        self.call(launcher.as_raw_nonzero().get(), &[]);
+    pub(super) fn reap(&self, child: Pid) {
+        self.call(child.as_raw_nonzero().get(), &[]);
+    }
+
+    /// Reaps a child if it has exited, and returns its status as from `waitpid`.
+    pub(super) fn try_reap(&self, child: Pid) -> Option<i32> {
+        self.call(-child.as_raw_nonzero().get(), &[]).filter(|status| *status >= 0)
     }
 
     fn call(&self, request: i32, files: &[BorrowedFd<'_>]) -> Option<i32> {

@@ -95,7 +95,9 @@ impl Worker {
         let identity = command.identity(copy);
         let spec = command.to_spec(copy);
         let mut worker = if command.launcher.has_template {
-            let spawn = || Template::spawn(&pool.cleanup, &spec, variables);
+            let run = (pool.cleanup.run_id.as_str(), SpawnMode::AmongOthers);
+            let spawn_python = |streams| spec.spawn_with_streams(run, variables, streams).ok();
+            let spawn = || Template::spawn(&pool.cleanup, spawn_python);
             Self::fork(pool, pool.template(&identity, spawn)?)?
         } else {
             Self::spawn(pool, &spec, variables)?
