@@ -1,6 +1,7 @@
 //! Begins a check with the test that failed last time, and reports at once whether it still fails.
 //!
-//! The stars are then tested in their usual order, so they never depend on an earlier check.
+//! That failure can end a service's check. Stars are only awarded in their usual order, so they
+//! never depend on an earlier check.
 
 use std::fs;
 use std::path::PathBuf;
@@ -14,7 +15,7 @@ use squall_terminal::{stop, threads};
 use squall_workbench::{CheckedRun, RunVerdict};
 use squall_world::ClockKind;
 
-use super::star_tests::{LONGER_SEARCH_FACTOR, multiply_runs};
+use super::star_tests::{LONGER_SEARCH_FACTOR, StarOutcome, multiply_runs};
 use super::summary::{describe_exception, summarize};
 use super::{CheckEvent, Grader, SkippedTests, TestSubject};
 use crate::exceptions::find_first_exception;
@@ -25,11 +26,11 @@ use crate::status_line::StatusTicker;
 const FILE: &str = "store/last-failure.json";
 
 #[derive(Deserialize, Serialize)]
-struct LastFailure {
+pub(super) struct LastFailure {
     lesson: String,
     /// The index of the star.
-    star: usize,
-    test: FailedTest,
+    pub(super) star: usize,
+    pub(super) test: FailedTest,
 }
 
 /// One test of a star.
@@ -43,7 +44,8 @@ pub(super) enum FailedTest {
 
 enum RetryOutcome {
     Passed,
-    Failed(String),
+    /// The reason, and for a service the complete result.
+    Failed(String, Option<Box<StarOutcome>>),
 }
 
 impl RetryOutcome {
@@ -51,8 +53,14 @@ impl RetryOutcome {
         Self::new(run, describe_exception(run))
     }
 
-    fn from_saved_run(run: &DecidingRun) -> Self {
-        Self::new(&run.judged, find_first_exception(run).map(|(_, it)| it.to_string()))
+    fn from_saved_run(run: DecidingRun) -> Self {
+        match Self::new(&run.judged, find_first_exception(&run).map(|(_, it)| it.to_string())) {
+            // The usual order looks for a rule that explains a livelock.
+            Self::Failed(why, _) if run.judged.livelock().is_none() => {
+                Self::Failed(why, Some(StarOutcome::from_failure(run).into()))
+            }
+            other => other,
+        }
     }
 
     fn new(run: &CheckedRun, exception: Option<String>) -> Self {
@@ -60,7 +68,7 @@ impl RetryOutcome {
             return Self::Passed;
         }
         let why = exception.or_else(|| summarize(run));
-        Self::Failed(why.unwrap_or_else(|| run.verdict.as_str().to_owned()))
+        Self::Failed(why.unwrap_or_else(|| run.verdict.as_str().to_owned()), None)
     }
 }
 
@@ -83,18 +91,27 @@ impl Grader<'_> {
         }
     }
 
-    pub(super) fn retry_last_failure(&self, subject: &TestSubject) -> Result<(), Failure> {
-        let Some(LastFailure { star, test, .. }) = self.read_last_failure() else { return Ok(()) };
-        let stars = self.selected_stars();
-        let is_first = star == stars.start && matches!(test, FailedTest::Run { index: 0, .. });
-        if self.args.json || self.args.seed.is_some() || is_first || !stars.contains(&star) {
-            return Ok(());
-        }
+    /// Returns the last failure, if it is worth repeating before the other tests.
+    pub(super) fn last_failure(&self) -> Option<LastFailure> {
+        let (last, stars) = (self.read_last_failure()?, self.selected_stars());
+        let is_first =
+            last.star == stars.start && matches!(last.test, FailedTest::Run { index: 0, .. });
+        let is_wanted = !self.args.json && self.args.seed.is_none();
+        (is_wanted && !is_first && stars.contains(&last.star)).then_some(last)
+    }
 
+    /// Repeats a test, and prints whether it still fails. If its failure `ends_check`, returns that
+    /// instead, with the index of its star.
+    pub(super) fn retry_last_failure(
+        &self,
+        subject: &TestSubject,
+        &LastFailure { star, ref test, .. }: &LastFailure,
+        ends_check: bool,
+    ) -> Result<Option<(usize, StarOutcome)>, Failure> {
         // A simulation pins its thread to one CPU, which later threads must not inherit.
         let retry = || {
             let ticker = StatusTicker::for_star(star + 1, "Last failure", self.listener);
-            match &test {
+            match test {
                 FailedTest::Run { index, seed } => {
                     self.retry_run(subject, star, *index, *seed, &ticker)
                 }
@@ -109,8 +126,12 @@ impl Grader<'_> {
 
         // If the test could not be run, the check itself will explain why.
         match outcome {
-            Some(outcome) if !stop::is_requested() => self.report_retry(star, outcome),
-            _ => Ok(()),
+            _ if stop::is_requested() => Ok(None),
+            Some(RetryOutcome::Failed(_, Some(outcome))) if ends_check => {
+                Ok(Some((star, *outcome)))
+            }
+            Some(outcome) => self.report_retry(star, outcome).map(|()| None),
+            None => Ok(None),
         }
     }
 
@@ -131,7 +152,7 @@ impl Grader<'_> {
             TestSubject::Service(service) => {
                 let skipped = &mut SkippedTests::default();
                 let run = service.evaluate_star((at, &star.run), skipped, ticker).ok()?.ok()?;
-                return Some(RetryOutcome::from_saved_run(&run));
+                return Some(RetryOutcome::from_saved_run(run));
             }
         };
         Some(RetryOutcome::from_run(&run))
@@ -149,9 +170,12 @@ impl Grader<'_> {
 
         match self.star_rules(at)?.only(title).check(&program).ok()? {
             RulesOutcome::Broken(violation) => {
-                let exception = violation.exception.map(|it| it.to_string());
+                let exception = violation.exception.as_ref().map(ToString::to_string);
                 let exception = exception.or_else(|| self.exception_in_main_run(subject, at));
-                Some(RetryOutcome::Failed(exception.unwrap_or(violation.text)))
+                let why = exception.unwrap_or_else(|| violation.text.clone());
+                let outcome =
+                    (!violation.is_at_start).then(|| StarOutcome::BrokenRule(violation, None));
+                Some(RetryOutcome::Failed(why, outcome.map(Box::new)))
             }
             RulesOutcome::Held { count: 1.., skipped, .. } if skipped.is_empty() => {
                 Some(RetryOutcome::Passed)
@@ -191,9 +215,7 @@ impl Grader<'_> {
             }
             TestSubject::Service(service) => {
                 let run = service.search(&format!("{flags} {invariants}")).ok()?.ok()?;
-                return Some(
-                    run.as_ref().map_or(RetryOutcome::Passed, RetryOutcome::from_saved_run),
-                );
+                return Some(run.map_or(RetryOutcome::Passed, RetryOutcome::from_saved_run));
             }
         };
         Some(finding.as_ref().map_or(RetryOutcome::Passed, RetryOutcome::from_run))
@@ -203,7 +225,7 @@ impl Grader<'_> {
         let paint = Painter::stdout();
         let (label, why) = match outcome {
             RetryOutcome::Passed => (paint.success("✓ passes now"), None),
-            RetryOutcome::Failed(why) => (paint.failure("✗ still fails"), Some(why)),
+            RetryOutcome::Failed(why, _) => (paint.failure("✗ still fails"), Some(why)),
         };
 
         let title = format!("The last failed test (star {})", at + 1);

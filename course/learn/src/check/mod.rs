@@ -3,6 +3,7 @@
 mod events;
 mod last_failure;
 mod livelock;
+mod quick_tests;
 mod report;
 pub(crate) mod rule_story;
 mod skipped;
@@ -90,15 +91,23 @@ impl Grader<'_> {
         let seen = is_watched.then(|| latest_modified_time(&self.location.dir));
         let is_outdated =
             || seen.is_some_and(|seen| seen != latest_modified_time(&self.location.dir));
-        self.retry_last_failure(&subject)?;
+        let mut quick = self.run_quick_tests(&subject)?;
+        let mut stars = self.selected_stars();
+        if let Some((at, _)) = quick.failure.as_ref().filter(|_| !stop::is_requested()) {
+            self.report_postponed_stars(*at)?;
+            stars.start = *at;
+        }
 
         let (mut earned, mut missed) = (vec![None; self.metadata.star.len()], None);
         let mut is_storm_missed = false;
-        for at in self.selected_stars() {
+        for at in stars {
             let star = &self.metadata.star[at];
             let ticker = StatusTicker::for_star(at + 1, &star.title, self.listener);
             let mut skipped = SkippedTests::default();
-            let outcome = self.test_star(&subject, at, &mut skipped, &ticker);
+            let outcome = match quick.failure.take() {
+                Some((_, outcome)) => Ok(outcome),
+                None => self.test_star(&subject, at, quick.take_rules(at), &mut skipped, &ticker),
+            };
             drop(ticker);
             skipped.add_invariants(rules::take_skipped_invariants());
             // A test that was cut short has no verdict.

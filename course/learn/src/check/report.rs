@@ -27,6 +27,7 @@ use crate::hints::{self, broken_invariant, problem_names, select_hint};
 use crate::overview::{PROVISIONAL, format_earned, format_marks};
 use crate::progress::{Progress, STARS_TO_PASS};
 use crate::rules::Violation;
+use crate::status_line::StatusTicker;
 
 /// The key of the hint for a broken rule.
 pub(super) const RULE_HINT_KEY: &str = "rule";
@@ -190,7 +191,13 @@ impl Grader<'_> {
             format!("  {stars:<4} {title:<36} {}", RunVerdict::Broken.label(Painter::stdout()))
         })?;
         // JSON has no story, so it needs no recording.
-        let story = if self.args.json { String::new() } else { rule_story::format(violation) };
+        let story = if self.args.json {
+            String::new()
+        } else {
+            let title = String::from("Recording what happened");
+            let _ticker = self.listener.is_none().then(|| StatusTicker::start(title));
+            rule_story::format(violation)
+        };
         let mut text = format_opening(violation.exception.as_ref()) + &story;
         write_rule(&violation.title, &violation.text, &mut text);
         write_conclusion(violation.exception.as_ref(), hint, &mut text);

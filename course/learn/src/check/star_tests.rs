@@ -14,6 +14,7 @@ use super::last_failure::FailedTest;
 use super::{Grader, SkippedTests, StartFailure, TestSubject};
 use crate::exceptions::find_first_exception;
 use crate::hints::broken_invariant;
+use crate::project::Service;
 use crate::rules::{self, Rules, RulesOutcome, TestedProgram, Violation};
 use crate::status_line::StatusTicker;
 use crate::{debugging, new, platform};
@@ -40,7 +41,7 @@ pub(super) enum StarOutcome {
 
 impl StarOutcome {
     /// Returns the outcome of a run that did not hold.
-    fn from_failure(run: DecidingRun) -> Self {
+    pub(super) fn from_failure(run: DecidingRun) -> Self {
         let findings = || run.judged.findings.iter().map(|(finding, _)| finding);
         // Load can make a request or the setup time out, and a node may exit because of that.
         let has_exited =
@@ -56,8 +57,80 @@ impl StarOutcome {
 }
 
 impl Grader<'_> {
-    /// Tests the star at index `at`.
+    /// Returns whether the rules precede the runs, which take far longer for a service. A broken
+    /// rule would name the cause of a debugging exercise's bug.
+    pub(super) fn begins_with_rules(&self, subject: &TestSubject) -> bool {
+        matches!(subject, TestSubject::Service(_))
+            && !debugging::is_exercise_dir(&self.location.dir)
+    }
+
+    /// Tests the star at index `at`. `rules` is the result of its rules, if that is known.
     pub(super) fn test_star(
+        &self,
+        subject: &TestSubject,
+        at: usize,
+        rules: Option<RulesOutcome>,
+        skipped: &mut SkippedTests,
+        ticker: &StatusTicker,
+    ) -> Result<StarOutcome, Failure> {
+        match subject {
+            TestSubject::Service(service) if self.begins_with_rules(subject) => {
+                let rules = match rules {
+                    Some(outcome) => self.record_rules(outcome, at, skipped),
+                    None => self.check_rules(&service.for_rules()?, at, skipped, ticker)?,
+                };
+                self.test_after_rules((subject, service), at, rules, skipped, ticker)
+            }
+            _ => self.test_runs_first(subject, at, skipped, ticker),
+        }
+    }
+
+    /// `failure` is that of the rules.
+    fn test_after_rules(
+        &self,
+        (subject, service): (&TestSubject, &Service),
+        at: usize,
+        failure: Option<StarOutcome>,
+        skipped: &mut SkippedTests,
+        ticker: &StatusTicker,
+    ) -> Result<StarOutcome, Failure> {
+        // A run explains a failed start better, and may find a failure on a busy machine too.
+        let failure = match failure {
+            Some(StarOutcome::BrokenRule(violation, run)) if !violation.is_at_start => {
+                return Ok(StarOutcome::BrokenRule(violation, run));
+            }
+            other => other,
+        };
+
+        let main =
+            match service.evaluate_star((at, &self.metadata.star[at].run), skipped, ticker)? {
+                Ok(main) => main,
+                Err(failure) => return Ok(StarOutcome::NotStarted(failure)),
+            };
+        if main.judged.verdict != RunVerdict::Held {
+            self.remember_failure(at, FailedTest::Run { index: 0, seed: main.plan.seed });
+            return self.diagnose_after_rules(main, service, at, ticker);
+        } else if let Some(failure) = failure {
+            return Ok(failure);
+        }
+        Ok(self.search(subject, at, skipped, ticker)?.unwrap_or(StarOutcome::Run(main.into())))
+    }
+
+    /// Like [`Self::diagnose`], if the rules of this star have been checked.
+    fn diagnose_after_rules(
+        &self,
+        run: DecidingRun,
+        service: &Service,
+        at: usize,
+        ticker: &StatusTicker,
+    ) -> Result<StarOutcome, Failure> {
+        match run.judged.livelock() {
+            Some(_) => self.diagnose(run, &service.for_rules()?, at, ticker),
+            None => Ok(StarOutcome::from_failure(run)),
+        }
+    }
+
+    fn test_runs_first(
         &self,
         subject: &TestSubject,
         at: usize,
@@ -173,7 +246,17 @@ impl Grader<'_> {
     ) -> Result<Option<StarOutcome>, Failure> {
         let Some(rules) = self.star_rules(at) else { return Ok(None) };
         ticker.begin_step("rules");
-        Ok(match rules.check(program)? {
+        Ok(self.record_rules(rules.check(program)?, at, skipped_tests))
+    }
+
+    /// Returns the failure of a star's rules, or notes which of them were skipped.
+    fn record_rules(
+        &self,
+        outcome: RulesOutcome,
+        at: usize,
+        skipped_tests: &mut SkippedTests,
+    ) -> Option<StarOutcome> {
+        match outcome {
             RulesOutcome::Broken(violation) => {
                 self.remember_failure(at, FailedTest::Rule { title: violation.title.clone() });
                 Some(StarOutcome::BrokenRule(violation, None))
@@ -185,7 +268,7 @@ impl Grader<'_> {
                 skipped_tests.rules.extend(skipped);
                 None
             }
-        })
+        }
     }
 
     /// Performs the star's searches, with more runs if a rule or an invariant was skipped.

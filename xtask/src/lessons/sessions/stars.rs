@@ -168,11 +168,12 @@ fn check_star(
     }
 }
 
-/// Returns whether a result has one of these hints. `KEY: TEXT` also gives the first words.
+/// Returns whether a result has one of these hints. `KEY: TEXT` also gives the first words. Without
+/// them, a broken rule always fits, because the rules precede the runs.
 fn has_hint(result: &Value, expected: &str) -> bool {
     let (keys, start) = expected.split_once(": ").unwrap_or((expected, ""));
     let words = result["hint"].as_str().unwrap_or_default().split_whitespace();
-    keys.split(", ").any(|key| result["hint-key"] == key)
+    keys.split(", ").chain(start.is_empty().then_some("rule")).any(|key| result["hint-key"] == key)
         && Vec::from_iter(words).join(" ").starts_with(start)
 }
 

@@ -1,0 +1,117 @@
+//! Runs a service's quickest tests first, so that most failures are reported within seconds.
+//!
+//! The order is: the rule that failed last time, the rules of all required stars, and the run or
+//! search that failed last time. The first failure ends the check. Stars are never awarded here.
+
+use std::io::{self, IsTerminal};
+
+use squall_terminal::exit::Failure;
+use squall_terminal::out::{Painter, print_stdout};
+use squall_terminal::stop;
+
+use super::last_failure::FailedTest;
+use super::star_tests::StarOutcome;
+use super::{Grader, TestSubject};
+use crate::progress::{Progress, STARS_TO_PASS};
+use crate::rules::RulesOutcome;
+use crate::status_line::StatusTicker;
+
+/// The results that a check has before it tests the stars in order.
+#[derive(Default)]
+pub(super) struct QuickResults {
+    /// The index of a star, and its test that has failed.
+    pub(super) failure: Option<(usize, StarOutcome)>,
+    /// The results of the rules, by the index of their star.
+    rules: Vec<(usize, RulesOutcome)>,
+}
+
+impl QuickResults {
+    pub(super) fn take_rules(&mut self, at: usize) -> Option<RulesOutcome> {
+        let position = self.rules.iter().position(|(star, _)| *star == at)?;
+        Some(self.rules.swap_remove(position).1)
+    }
+
+    fn failed(at: usize, outcome: StarOutcome) -> Self {
+        Self { failure: Some((at, outcome)), rules: Vec::new() }
+    }
+}
+
+impl Grader<'_> {
+    pub(super) fn run_quick_tests(&self, subject: &TestSubject) -> Result<QuickResults, Failure> {
+        let mut results = QuickResults::default();
+        let end = self.find_end_of_quick_tests(subject)?;
+        let last = self.last_failure();
+        let (is_rule, is_required) = match &last {
+            Some(last) => (matches!(last.test, FailedTest::Rule { .. }), last.star < end),
+            None => (false, false),
+        };
+
+        let retry = |is_due: bool| match last.as_ref().filter(|_| is_due) {
+            Some(last) => self.retry_last_failure(subject, last, is_required),
+            None => Ok(None),
+        };
+        if let Some((at, outcome)) = retry(is_rule || !is_required)? {
+            return Ok(QuickResults::failed(at, outcome));
+        }
+
+        for at in (self.selected_stars().start..end).take_while(|_| !stop::is_requested()) {
+            let (Some(rules), TestSubject::Service(service)) = (self.star_rules(at), subject)
+            else {
+                break;
+            };
+            let ticker =
+                StatusTicker::for_star(at + 1, &self.metadata.star[at].title, self.listener);
+            ticker.begin_step("rules");
+            match rules.check(&service.for_rules()?)? {
+                RulesOutcome::Broken(violation) if !violation.is_at_start => {
+                    self.remember_failure(at, FailedTest::Rule { title: violation.title.clone() });
+                    return Ok(QuickResults::failed(at, StarOutcome::BrokenRule(violation, None)));
+                }
+                outcome @ RulesOutcome::Held { .. } => results.rules.push((at, outcome)),
+                outcome => {
+                    results.rules.push((at, outcome));
+                    return Ok(results);
+                }
+            }
+        }
+
+        results.failure = retry(is_required && !is_rule)?;
+        Ok(results)
+    }
+
+    /// Returns the index after the last star whose failure may end the check before the earlier
+    /// stars have been tested.
+    fn find_end_of_quick_tests(&self, subject: &TestSubject) -> Result<usize, Failure> {
+        let stars = self.selected_stars();
+        if !self.begins_with_rules(subject) {
+            return Ok(stars.start);
+        }
+        // Scripts and the page get a result for each star.
+        if self.args.star.is_some() || self.args.json || self.listener.is_some() {
+            return Ok(stars.start + 1);
+        }
+
+        // A learner at a terminal sees each new star as soon as the program deserves it.
+        let required = stars.end.min(STARS_TO_PASS.into());
+        let next = self.count_saved_stars()? + 1;
+        Ok(if io::stdout().is_terminal() { required.min(next) } else { required })
+    }
+
+    fn count_saved_stars(&self) -> Result<usize, Failure> {
+        Ok(Progress::read(&self.location.course_dir)?.stars(self.location.lesson).into())
+    }
+
+    /// Prints a row for each star before the one at index `at`, whose failure has ended the check.
+    pub(super) fn report_postponed_stars(&self, at: usize) -> Result<(), Failure> {
+        let saved = self.count_saved_stars()?;
+        for star in self.selected_stars().start..at {
+            let (marks, title) = ("★".repeat(star + 1), &self.metadata.star[star].title);
+            let note = match star < saved {
+                true => "earned before; not tested again".to_owned(),
+                false => format!("not tested; use --star {}", star + 1),
+            };
+            print_stdout(&format!("  {marks:<4} {title:<36} {}", Painter::stdout().faint(&note)))?;
+        }
+        Ok(())
+    }
+}
