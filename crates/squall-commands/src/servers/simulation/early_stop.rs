@@ -10,6 +10,9 @@ const SECOND_NS: u64 = 1_000_000_000;
 /// Each interval between two checks is at least this fraction of the time so far, so that all
 /// checks of a long run cost only a few times as much as the last.
 const INTERVAL_ONE_IN: u64 = 4;
+/// The load ends this long after a check. A replay knows that time from its start, and would stop
+/// the servers there before they respond in the check's own millisecond.
+const NOTICE_NS: u64 = 10_000_000;
 
 /// Runs a World to completion. If the load ends early, `plan` becomes one that repeats that.
 pub(super) fn run(mut world: World, plan: &mut Arc<Plan>) -> Report {
@@ -22,10 +25,10 @@ pub(super) fn run(mut world: World, plan: &mut Arc<Plan>) -> Report {
         }
         if let Some(start_ns) = world.main_phase_start_ns()
             && world.end().is_none()
-            && world.now_ns() < start_ns + load_ns
+            && world.now_ns() + NOTICE_NS < start_ns + load_ns
             && has_violation(plan, world.partial_report())
         {
-            let at_us = (world.now_ns() - start_ns) / 1_000 + 1;
+            let at_us = (world.now_ns() + NOTICE_NS - start_ns) / 1_000;
             world.add_client_action(ClientAction::Finish { at_us });
 
             let knobs = &mut Arc::make_mut(plan).knobs;
