@@ -114,6 +114,7 @@ files["lessons/**/*.lua"] = {
   std = "+values+common+native+prelude+generators+sockets+gaps+copies+threaded+cluster",
 }
 files["tests/shims/hooks"] = { std = "+common+native+prelude+gaps" }
+files["tests/shims/reuse"] = { std = "+common+native+prelude" }
 files["squall/tests/real/servers/cluster_rules"] = { std = "+common+native+cluster" }
 files["lessons/**/invariants.lua"] = { std = "lua51+values+common+monitor" }
 

@@ -28,13 +28,21 @@ use crate::cli::{Cli, CliCommand};
 
 fn main() -> ExitCode {
     // This runs at each start of a server, so it skips the parser.
-    if std::env::args_os().nth(1).is_some_and(|word| word == handoff::SUBCOMMAND) {
-        let command = Vec::from_iter(std::env::args_os().skip(2));
-        let error = handoff::run(&command);
-        let program = command.first().map(|name| name.to_string_lossy()).unwrap_or_default();
-        return Failure::environment(format!("cannot run {program}: {error}")).report();
+    match std::env::args_os().nth(1) {
+        Some(word) if word == handoff::SUBCOMMAND => launch_server().report(),
+        _ => run_command(),
     }
+}
 
+/// Returns only if the server's program cannot be executed.
+fn launch_server() -> Failure {
+    let command = Vec::from_iter(std::env::args_os().skip(2));
+    let error = handoff::run(&command);
+    let program = command.first().map(|name| name.to_string_lossy()).unwrap_or_default();
+    Failure::environment(format!("cannot run {program}: {error}"))
+}
+
+fn run_command() -> ExitCode {
     std::panic::set_hook(Box::new(panic::report_panic));
     squall_world::build_id::set(env!("FULL_VERSION"));
     register_hooks();
@@ -85,10 +93,7 @@ fn main() -> ExitCode {
         Some(CliCommand::Guard) => run_guard(),
         Some(CliCommand::Engine) => squall_learn::run_engine_process(),
         Some(CliCommand::LosePower { data }) => squall_learn::lose_power(&data),
-        Some(CliCommand::FillGoCache { dir }) => {
-            squall_learn::fill_go_cache(&dir);
-            Ok(0)
-        }
+        Some(CliCommand::FillGoCache { dir }) => squall_learn::fill_go_cache(&dir),
         Some(CliCommand::Scripts) => Ok(u8::from(squall_raft_kv::script::worker_main().is_err())),
         Some(CliCommand::Compose { file }) => print_compose(&file),
         Some(CliCommand::SelfTest { runtime, feature, executable }) => {

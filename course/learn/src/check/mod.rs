@@ -88,10 +88,14 @@ impl Grader<'_> {
         if self.args.rules {
             return self.check_only_rules(&subject);
         }
+        self.test_stars(&subject, is_watched)
+    }
+
+    fn test_stars(&self, subject: &TestSubject, is_watched: bool) -> Result<u8, Failure> {
         let seen = is_watched.then(|| latest_modified_time(&self.location.dir));
         let is_outdated =
             || seen.is_some_and(|seen| seen != latest_modified_time(&self.location.dir));
-        let mut quick = self.run_quick_tests(&subject)?;
+        let mut quick = self.run_quick_tests(subject)?;
         let mut stars = self.selected_stars();
         if let Some((at, _)) = quick.failure.as_ref().filter(|_| !stop::is_requested()) {
             self.report_postponed_stars(*at)?;
@@ -106,7 +110,7 @@ impl Grader<'_> {
             let mut skipped = SkippedTests::default();
             let outcome = match quick.failure.take() {
                 Some((_, outcome)) => Ok(outcome),
-                None => self.test_star(&subject, at, quick.take_rules(at), &mut skipped, &ticker),
+                None => self.test_star(subject, at, quick.take_rules(at), &mut skipped, &ticker),
             };
             drop(ticker);
             skipped.add_invariants(rules::take_skipped_invariants());
@@ -138,7 +142,7 @@ impl Grader<'_> {
             }
             self.forget_failure(at);
             self.report_early_completion(&earned)?;
-            let Some(fault_run) = self.run_saved_faults(at, &subject)? else { continue };
+            let Some(fault_run) = self.run_saved_faults(at, subject)? else { continue };
             if is_outdated() || stop::is_requested() {
                 return self.report_interruption(&earned);
             }

@@ -104,11 +104,12 @@ impl Grader<'_> {
     /// Prints a row for each star before the one at index `at`, whose failure has ended the check.
     pub(super) fn report_postponed_stars(&self, at: usize) -> Result<(), Failure> {
         let saved = self.count_saved_stars()?;
-        for star in self.selected_stars().start..at {
-            let (marks, title) = ("★".repeat(star + 1), &self.metadata.star[star].title);
-            let note = match star < saved {
+        let stars = self.metadata.star.iter().zip(1..).take(at).skip(self.selected_stars().start);
+        for (star, number) in stars {
+            let (marks, title) = ("★".repeat(number), &star.title);
+            let note = match number <= saved {
                 true => "earned before; not tested again".to_owned(),
-                false => format!("not tested; use --star {}", star + 1),
+                false => format!("not tested; use --star {number}"),
             };
             print_stdout(&format!("  {marks:<4} {title:<36} {}", Painter::stdout().faint(&note)))?;
         }

@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::{env, io};
 
+use squall_terminal::exit::Failure;
 use squall_terminal::out::is_interactive;
 use squall_workbench::shim::servers;
 use squall_world::LockedSpawn;
@@ -24,12 +25,14 @@ pub(super) fn start_in_background(dir: &Path) -> Option<&'static str> {
     Some("\nGo is compiling its standard library in the background, for a faster first check.\n")
 }
 
-/// `squall __fill-go-cache`: builds a project as a check does, but writes none of its files. The
-/// check itself reports any error.
+/// `squall __fill-go-cache`: builds a project as a check does, but writes none of its files.
+///
+/// # Errors
+/// If the project cannot be built for the shim. Its check gives the details.
 #[doc(hidden)]
-pub fn fill_go_cache(dir: &Path) {
-    if tools::succeeds_quietly(dir, &["go", "build", "-buildvcs=false", "-o", "/dev/null", "./..."])
-    {
-        servers::build_go_server(dir, None).ok();
-    }
+pub fn fill_go_cache(dir: &Path) -> Result<u8, Failure> {
+    let plain = ["go", "build", "-buildvcs=false", "-o", "/dev/null", "./..."];
+    tools::compile(&tools::GO, dir, &plain)?;
+    let built = servers::build_go_server(dir, None);
+    built.map(|_| 0).map_err(|error| Failure::environment(error.to_string()))
 }

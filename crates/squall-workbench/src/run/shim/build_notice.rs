@@ -25,7 +25,7 @@ impl BuildNotice {
         let wait = move || {
             if receiver.recv_timeout(DELAY) == Err(RecvTimeoutError::Timeout) {
                 PRINTED.call_once(|| {
-                    print_stderr("squall: compiling; the first build is the slowest")
+                    print_stderr("squall: compiling; the first build is the slowest");
                 });
             }
         };

@@ -102,13 +102,7 @@ fn inspect_simple_command(
     let assigns_path = words.iter().any(|word| word.starts_with("PATH="));
     let is_prefix = |word: &&String| PREFIXES.contains(&word.as_str()) || word.contains('=');
     let start = words.iter().take_while(is_prefix).count();
-    let has_prefix = |name: &str| words[..start].iter().any(|word| word == name);
-    let launcher = match (has_prefix("exec"), has_prefix("env")) {
-        (true, _) => Some(LAUNCHER_WORDS),
-        (false, false) => Some(EXEC_LAUNCHER_WORDS),
-        (false, true) => None,
-    };
-    let launcher = launcher.filter(|_| is_last);
+    let launcher = choose_launcher_words(&words[..start]).filter(|_| is_last);
     let words: Vec<_> = words[start..].iter().map(String::as_str).collect();
     let with_words = |inserted: &str, replaced: usize| {
         // Only the words up to the program change, so that the shell still expands the others.
@@ -169,6 +163,16 @@ fn inspect_simple_command(
         }
     }
     ServerCommand::Supported(text.to_owned())
+}
+
+/// Returns the launcher's words for a command that has these words before its program.
+fn choose_launcher_words(prefixes: &[String]) -> Option<&'static str> {
+    let has = |name: &str| prefixes.iter().any(|word| word == name);
+    match (has("exec"), has("env")) {
+        (true, _) => Some(LAUNCHER_WORDS),
+        (false, false) => Some(EXEC_LAUNCHER_WORDS),
+        (false, true) => None,
+    }
 }
 
 fn find_program(name: &str, directory: &Path, search_path: &OsStr) -> Option<PathBuf> {
