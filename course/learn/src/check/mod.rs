@@ -91,6 +91,7 @@ impl Grader<'_> {
         self.test_stars(&subject, is_watched)
     }
 
+    /// Runs the quickest tests, and then the remaining ones of each star.
     fn test_stars(&self, subject: &TestSubject, is_watched: bool) -> Result<u8, Failure> {
         let seen = is_watched.then(|| latest_modified_time(&self.location.dir));
         let is_outdated =

@@ -20,7 +20,8 @@ pub const GO_RUNNER_VARIABLE: &str = "SQUALL_GO";
 const LAUNCHER_VARIABLE: &str = "SQUALL_LAUNCHER";
 /// The shell words that offer the command after them to the warm processes, if there are any.
 pub const LAUNCHER_WORDS: &str = r#"${SQUALL_LAUNCHER:+"$SQUALL_LAUNCHER" __launch}"#;
-/// The same for a command without `exec`. Only a shell that does not wait can be replaced.
+/// Like [`LAUNCHER_WORDS`], but also adds `exec`, because a warm process cannot replace a shell
+/// that waits for its program.
 const EXEC_LAUNCHER_WORDS: &str = r#"${SQUALL_LAUNCHER:+exec "$SQUALL_LAUNCHER" __launch}"#;
 
 /// The words that only lead up to the program.

@@ -129,7 +129,7 @@ struct ScriptCommand {
     interpreter: Interpreter,
     /// The interpreter and its flags.
     head: Vec<String>,
-    /// The same invocation, with the script and its arguments as `args`.
+    /// The invocation without `head`, so that its `args` begin with the script.
     script: Invocation,
 }
 
