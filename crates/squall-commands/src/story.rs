@@ -23,7 +23,7 @@ use crate::platform::{activity_without_faults, add_source_lines, describe_engine
 /// `squall-servers` writes it next to the activity.
 pub(crate) const SOURCES_FILE: &str = "sources.json";
 const STORY_FILE: &str = "story.json";
-/// A run with a longer trace is recorded only when a debugger opens it.
+/// A run whose failure is later in its trace is recorded only when a debugger opens it.
 const RECORDED_LINES_MAX: u64 = 100_000;
 /// These findings name no message that could be followed, so the traffic tells their story.
 const TRAFFIC_CODES: [&str; 5] = [
@@ -189,7 +189,9 @@ fn explain_nodes(
     } else if checked.findings.iter().any(|(finding, _)| finding.code == record::NODE_HANGS) {
         // The program would take seconds to hang again.
         postpone("a node hangs in this run")
-    } else if checked.last.1 > RECORDED_LINES_MAX {
+    } else if checked.last.1 > RECORDED_LINES_MAX
+        && record::read_timeline(checked, dir).end_line() > RECORDED_LINES_MAX
+    {
         postpone("the run is long")
     } else {
         record_for_report(plan, checked, dir)

@@ -139,6 +139,26 @@ fn a_recording_repeats_and_is_refused_if_the_run_changes() {
 }
 
 #[test]
+fn a_recorded_replay_ends_soon_after_the_failure() {
+    let stale = [("n0", Some(71)), ("n1", None), ("n0", Some(72)), ("n1", None)];
+    let later = [("n0", Some(73)), ("n0", Some(74))];
+    let (shell, _) = replay(&[&stale[..], &later].concat(), &json!([]));
+
+    // Only the recorder sets a trace function.
+    let write = "values[body[\"key\"]] = body[\"value\"]";
+    let note = format!(
+        "{write}; sys.gettrace() and print(body['value'], file=open({:?}, 'a'), flush=True)",
+        shell.path("recorded-writes").to_str().unwrap()
+    );
+    install_node(&shell, &shell.read("node.py").replace(write, &note));
+    fs::remove_file(shell.path("store/latest/recording.json")).unwrap();
+
+    assert_eq!(lines(&ask(&shell, "--when 35")), ["n1:35"]);
+    let recorded = shell.read("recorded-writes");
+    assert!(recorded.starts_with("71\n72\n") && !recorded.contains("74"), "{recorded}");
+}
+
+#[test]
 fn a_line_has_its_call_stack() {
     let (shell, _) = stale_read();
     let stack = ask(&shell, "--line 11")["stack"].take();

@@ -14,17 +14,31 @@ pub type SharedCapture = Rc<RefCell<Capture>>;
 struct CaptureListener {
     capture: SharedCapture,
     process: usize,
+    /// The first turn after this time, in µs, ends the run.
+    end_us: u64,
+    has_ended: bool,
 }
 
 /// Returns the listener for a new incarnation of a node. Dropping it ends the incarnation.
 #[must_use]
 pub fn listen(capture: &SharedCapture, node: &str, data: &Path) -> Box<dyn TurnListener> {
+    listen_until(capture, node, data, u64::MAX)
+}
+
+/// Like [`listen`], but ends the run once it has passed a time.
+pub(super) fn listen_until(
+    capture: &SharedCapture,
+    node: &str,
+    data: &Path,
+    end_us: u64,
+) -> Box<dyn TurnListener> {
     let process = capture.borrow_mut().start_process(node, data);
-    Box::new(CaptureListener { capture: Rc::clone(capture), process })
+    Box::new(CaptureListener { capture: Rc::clone(capture), process, end_us, has_ended: false })
 }
 
 impl TurnListener for CaptureListener {
     fn begin_turn(&mut self, t: u64, event: Option<u64>, src: &str, body: &[u8]) {
+        self.has_ended = t > self.end_us;
         self.capture.borrow_mut().add_input(self.process, t, event, src, body);
     }
 
@@ -33,7 +47,7 @@ impl TurnListener for CaptureListener {
     }
 
     fn has_given_up(&self) -> bool {
-        self.capture.borrow().error().is_some()
+        self.has_ended || self.capture.borrow().error().is_some()
     }
 }
 

@@ -1,4 +1,4 @@
-//! Records a saved run in one more replay.
+//! Records a saved run in one more replay, which ends soon after the failure.
 
 use std::cell::RefCell;
 use std::fs;
@@ -15,12 +15,15 @@ use squall_terminal::threads;
 use squall_workbench::{CheckedRun, ListenerFactory, RunVerdict, manifest, proof_of, run_recorded};
 use squall_world::{ClockKind, End, Finding, Plan};
 
-use super::{listen, servers, with_starter};
+use super::listener::listen_until;
+use super::{servers, with_starter};
 use crate::platform::simulate_servers;
 
 const RECORDING_FILE: &str = "recording.json";
 /// The code of the finding that a node does not respond.
 pub(crate) const NODE_HANGS: &str = "SQ07";
+/// A replay lasts this much longer than its failure.
+pub(super) const MARGIN_NS: u64 = 20_000_000;
 
 /// Returns whether a run is a failure of a user's nodes, or of servers on the shims.
 pub(crate) fn is_debuggable(plan: &Plan, verdict: &str) -> bool {
@@ -80,7 +83,7 @@ pub(crate) fn load_or_record(
 }
 
 /// Returns the steps of the saved trace, without statements.
-pub(super) fn read_timeline(checked: &CheckedRun, dir: &Path) -> Recording {
+pub(crate) fn read_timeline(checked: &CheckedRun, dir: &Path) -> Recording {
     let trace = fs::read(dir.join("trace.jsonl")).unwrap_or_default();
     Recording::from_trace(&String::from_utf8_lossy(&trace), &proof_of(checked), &headline(checked))
 }
@@ -96,24 +99,55 @@ pub(super) fn record(
         return servers::record(plan, checked, dir, prints).map(with_starter);
     }
 
-    let until_us = read_timeline(checked, dir).end_us();
-    let plan = Arc::new(plan.clone());
-    let replay = || {
-        let capture = Rc::new(RefCell::new(Capture::new(until_us)));
-        let shared = Rc::clone(&capture);
-        let factory: ListenerFactory = Rc::new(move |node, data| listen(&shared, node, data));
-        let result = run_recorded(&plan, &json!(prints), &factory);
-        let (hash, trace) = result.map_err(|error| RecordingError::Failed(error.to_string()))?;
-
-        let capture = capture.replace(Capture::new(0));
-        if hash != checked.hash {
-            let replay = || repeats_plainly(&plan, checked, prints);
-            return Err(capture.explain_difference(find_symptom(&trace, checked), &replay));
-        }
-        Recording::from_replay(&trace, &proof_of(checked), &headline(checked), capture)
-    };
     // A simulation pins its thread to one CPU, which later threads must not inherit.
-    threads::join(replay, || ()).0.map(with_starter)
+    let plan = Arc::new(plan.clone());
+    threads::join(|| record_nodes(&plan, checked, dir, prints), || ()).0.map(with_starter)
+}
+
+fn record_nodes(
+    plan: &Arc<Plan>,
+    checked: &CheckedRun,
+    dir: &Path,
+    prints: &[Print],
+) -> Result<Recording, RecordingError> {
+    let failure_us = read_timeline(checked, dir).end_us();
+    let replay = |end_us| {
+        let capture = Rc::new(RefCell::new(Capture::new(failure_us)));
+        let shared = Rc::clone(&capture);
+        let factory: ListenerFactory =
+            Rc::new(move |node, data| listen_until(&shared, node, data, end_us));
+        let result = run_recorded(plan, &json!(prints), &factory);
+        let (hash, trace) = result.map_err(|error| RecordingError::Failed(error.to_string()))?;
+        Ok((hash, trace, capture.replace(Capture::new(0))))
+    };
+    let finish = |trace: &str, capture| {
+        Recording::from_replay(trace, &proof_of(checked), &headline(checked), capture)
+    };
+
+    let until_ns = failure_us * 1_000 + MARGIN_NS;
+    let (mut hash, mut trace, mut capture) = replay(until_ns / 1_000)?;
+    if hash != checked.hash && capture.error().is_none() {
+        // A part of a run has no hash, so it must have the same trace.
+        let saved = fs::read_to_string(dir.join("trace.jsonl")).unwrap_or_default();
+        if !saved.is_empty() && lines_before(&trace, until_ns).eq(lines_before(&saved, until_ns)) {
+            return finish(&saved, capture);
+        }
+        (hash, trace, capture) = replay(u64::MAX)?;
+    }
+
+    if hash != checked.hash {
+        let replay = || repeats_plainly(plan, checked, prints);
+        return Err(capture.explain_difference(find_symptom(&trace, checked), &replay));
+    }
+    finish(&trace, capture)
+}
+
+/// Returns the lines of a trace up to the middle of the margin before `until_ns`.
+pub(super) fn lines_before(trace: &str, until_ns: u64) -> impl Iterator<Item = &str> {
+    let is_early = move |text: &&str| {
+        serde_json::from_str::<Line<'_>>(text).is_ok_and(|line| line.t + MARGIN_NS / 2 < until_ns)
+    };
+    trace.lines().skip(1).take_while(is_early)
 }
 
 /// Replays a plan without recorders, and returns whether it repeats the run.

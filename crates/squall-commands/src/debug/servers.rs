@@ -6,18 +6,14 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 use squall_debugger::{Capture, Print, Recording, RecordingError};
-use squall_history::trace::Line;
 use squall_terminal::threads;
 use squall_workbench::{CheckedRun, proof_of};
 use squall_world::monitor::BROKEN_RULE;
 use squall_world::{Plan, Report};
 
-use super::record::{find_symptom, headline, repeats_plainly};
+use super::record::{MARGIN_NS, find_symptom, headline, lines_before, repeats_plainly};
 use crate::platform::observe_servers;
 use crate::story::activity_file;
-
-/// A replay lasts this much longer than its failure.
-const MARGIN_NS: u64 = 20_000_000;
 
 pub(super) fn record(
     plan: &Plan,
@@ -79,12 +75,4 @@ fn find_failure_ns(checked: &CheckedRun, trace: &str, dir: &Path) -> Option<u64>
     let quoted = json!(violation).to_string();
     let line = activity.lines().find(|line| line.contains(&quoted))?;
     Some(serde_json::from_str::<Value>(line).ok()?["ms"].as_u64()? * 1_000_000)
-}
-
-/// Returns the lines of a trace up to the middle of the margin before `until_ns`.
-fn lines_before(trace: &str, until_ns: u64) -> impl Iterator<Item = &str> {
-    let is_early = move |text: &&str| {
-        serde_json::from_str::<Line<'_>>(text).is_ok_and(|line| line.t + MARGIN_NS / 2 < until_ns)
-    };
-    trace.lines().skip(1).take_while(is_early)
 }

@@ -167,6 +167,12 @@ impl Recording {
         self.steps.last().map_or(0, |step| step.t)
     }
 
+    /// Returns the line of the trace that has the last step.
+    #[must_use]
+    pub fn end_line(&self) -> u64 {
+        self.steps.last().map_or(0, |step| step.event)
+    }
+
     /// Returns this process's environment, which the nodes inherit.
     fn inherited_variables() -> Vec<(String, String)> {
         let variables = std::env::vars_os();
