@@ -12,7 +12,7 @@ impl Evaluator<'_> {
 
     pub(super) fn parameter(self, parameter: &Expression, keys: &[Key]) -> Vec<Candidate> {
         let Some(callee) = self.callee else { return Source::Unknown.into() };
-        if let Some(giver) = self.model.frames[&callee].argument_giver
+        if let Some(giver) = self.model.frames[callee].argument_giver
             && let Expression::Argument { index: Some(0), .. } = parameter
         {
             return self.given(giver, keys);
@@ -21,7 +21,7 @@ impl Evaluator<'_> {
         // The arguments are expressions of the caller, which has no parameters to resolve.
         let caller = Self { callee: None, ..self };
         let sites = self.execution.map(|execution| self.model.sites_of(execution, callee));
-        let arity = self.model.function(&self.model.frames[&callee]).bound;
+        let arity = self.model.function(&self.model.frames[callee]).bound;
         let argument = |site: &&Site| {
             if arity.is_some_and(|arity| !site.passes_all(arity)) {
                 return Source::Unknown.into();

@@ -28,12 +28,14 @@ impl Model {
     pub(super) fn calls_of(&self, caller: ExecutionId, function: usize) -> Vec<ObjectId> {
         let callees = self.executions[self.first_part(caller)].callees.iter().copied();
         let wanted = (self.executions[caller].statement.0, function);
-        callees.filter(|id| (self.frames[id].source, self.frames[id].function) == wanted).collect()
+        callees
+            .filter(|id| (self.frames[*id].source, self.frames[*id].function) == wanted)
+            .collect()
     }
 
     /// Returns how often a statement had called the same function before a frame began.
     pub(super) fn count_earlier_calls(&self, caller: ExecutionId, id: ObjectId) -> Option<usize> {
-        self.calls_of(caller, self.frames[&id].function).iter().position(|callee| *callee == id)
+        self.calls_of(caller, self.frames[id].function).iter().position(|callee| *callee == id)
     }
 
     /// Returns the statement that has made a generator or a coroutine which `starter` is starting.
@@ -71,7 +73,7 @@ impl Model {
             return Vec::new();
         }
         let has_name = |callee: ObjectId, site: &Site| {
-            let function = self.function(&self.frames[&callee]);
+            let function = self.function(&self.frames[callee]);
             function.short_name() == site.name || function.class.as_ref() == Some(&site.name)
         };
 

@@ -85,7 +85,7 @@ impl<'a> Evaluator<'a> {
     }
 
     pub(super) fn for_parameters(model: &'a Model, callee: ObjectId) -> Self {
-        let frame = &model.frames[&callee];
+        let frame = &model.frames[callee];
         let execution = frame.supplier().map(|supplier| model.first_part(supplier));
 
         // The arguments of a task or a generator are evaluated long before its frame begins.

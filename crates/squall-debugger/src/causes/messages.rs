@@ -113,7 +113,7 @@ impl Model {
 
     /// Returns whether a frame's function decides too much to count as transport.
     fn is_handler(&self, frame: ObjectId) -> bool {
-        self.frames.get(&frame).is_some_and(|frame| {
+        self.frames.get(frame).is_some_and(|frame| {
             let statements = self.sources[frame.source].statements.iter();
             let body = statements.filter(|statement| statement.function == frame.function);
             body.filter(|statement| statement.has_outcome).count() > RELAY_CONDITIONS_MAX
@@ -176,7 +176,7 @@ impl Model {
 
     /// Returns the steps in which a statement's tasks and callbacks have first run.
     pub(crate) fn scheduled_steps(&self, at: ExecutionId) -> impl Iterator<Item = StepId> {
-        let frames = self.executions[at].callees.iter().map(|callee| &self.frames[callee]);
+        let frames = self.executions[at].callees.iter().map(|callee| &self.frames[*callee]);
         let first = frames.filter(|frame| frame.starter.is_some()).find_map(|frame| frame.first);
         first.map(|first| self.handling(self.executions[first].step)).into_iter()
     }

@@ -51,7 +51,8 @@ impl Evaluator<'_> {
             return Vec::new();
         }
 
-        let end_of = |callee: &ObjectId| Some(executions[self.model.frames[callee].last?].time.end);
+        let end_of =
+            |callee: &ObjectId| Some(executions[self.model.frames[*callee].last?].time.end);
         let ends = executions[first].callees.iter().rev().filter_map(end_of);
         let mut times: Vec<_> =
             ends.filter(|end| *end < self.until).take(INTERRUPTIONS_MAX).collect();

@@ -29,8 +29,8 @@ impl Model {
         let mut writers = SortedSet::new();
         for part in self.path(slot, time).iter().rev() {
             let Datum::String(name) = &part.key else { continue };
-            let local = self.frames.get(&part.object).filter(|_| !self.is_root(part.object));
-            let is_variable = self.frames.contains_key(&part.object);
+            let local = self.frames.get(part.object).filter(|_| !self.is_root(part.object));
+            let is_variable = self.frames.contains(part.object);
             writers.extend(self.statement_ids().filter(|id| {
                 let statement = self.statement(*id);
                 let names = |path: &Vec<serde_json::Value>| {

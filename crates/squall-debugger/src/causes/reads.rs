@@ -132,7 +132,7 @@ impl Model {
 
     pub(super) fn find_variable(&self, frame: ObjectId, name: &str, time: WriteId) -> Option<Slot> {
         self.scopes(frame).find_map(|object| {
-            let bindings = self.frames[&object].bindings.get(name).map_or(&[][..], Vec::as_slice);
+            let bindings = self.frames[object].bindings.get(name).map_or(&[][..], Vec::as_slice);
             let bound = bindings[..bindings.partition_point(|binding| binding.0 <= time)].last();
             let unbound = || Slot { object, key: Datum::String(name.to_owned()) };
             let slot = bound.map_or_else(unbound, |(_, slot)| slot.clone());

@@ -12,7 +12,7 @@ impl Model {
         let write = &self.heap.writes[id];
         let flows = &match write.kind {
             WriteKind::Parameter => {
-                let parameters = &self.function(self.frames.get(&write.slot.object)?).parameters;
+                let parameters = &self.function(self.frames.get(write.slot.object)?).parameters;
                 let name = Target::Assign(vec![Value::from(write.slot.key.word()?)]);
                 return parameters.iter().find(|flow| flow.to == name);
             }
@@ -27,18 +27,23 @@ impl Model {
             (_, Datum::Result) => flows.iter().find(|flow| flow.to == Target::Result),
             _ => {
                 let author = write.author.filter(|_| write.value.is_some())?;
-                let rated: Vec<_> =
-                    flows.iter().map(|flow| (self.rate_target(author, flow, id), flow)).collect();
-                let matching =
-                    |wanted: Match| rated.iter().filter(move |(rating, _)| *rating == wanted);
-
-                // Of `a[i], a[j] = x, y`, the last one wins if the indexes are equal.
-                let mut possible = matching(Match::Possible);
-                match (matching(Match::Certain).next_back(), possible.next(), possible.next()) {
-                    (Some((_, flow)), ..) | (None, Some((_, flow)), None) => Some(flow),
-                    _ => None,
-                }
+                let index = write.flow.get_or_init(|| self.match_flows(author, flows, id));
+                Some(&flows[(*index)?])
             }
+        }
+    }
+
+    /// Returns the index of the flow whose target is the slot of a write.
+    fn match_flows(&self, author: ExecutionId, flows: &[Flow], id: WriteId) -> Option<usize> {
+        let ratings = Vec::from_iter(flows.iter().map(|flow| self.rate_target(author, flow, id)));
+        let ratings = &ratings;
+        let matching = |wanted: Match| (0..flows.len()).filter(move |at| ratings[*at] == wanted);
+
+        // Of `a[i], a[j] = x, y`, the last one wins if the indexes are equal.
+        let mut possible = matching(Match::Possible);
+        match (matching(Match::Certain).next_back(), possible.next(), possible.next()) {
+            (Some(index), ..) | (None, Some(index), None) => Some(index),
+            _ => None,
         }
     }
 
@@ -52,7 +57,7 @@ impl Model {
                 times.iter().flat_map(|time| self.objects_at(first.frame, path, *time)).collect();
             match objects.contains(&slot.object) {
                 true => Match::Certain,
-                false if objects.is_empty() && !self.frames.contains_key(&slot.object) => {
+                false if objects.is_empty() && !self.frames.contains(slot.object) => {
                     Match::Possible
                 }
                 false => Match::No,

@@ -81,7 +81,7 @@ impl Model {
     /// Formats a variable's name, a field or a key.
     pub(crate) fn format_key(&self, Slot { object, key }: &Slot) -> String {
         match (self.heap.objects[*object].kind, key) {
-            (_, Datum::Result) => match self.frames.get(object) {
+            (_, Datum::Result) => match self.frames.get(*object) {
                 Some(frame) => format!("{}()", self.function(frame).short_name()),
                 None => String::new(),
             },

@@ -1,6 +1,7 @@
 //! The objects of all nodes, with every value that their entries have had.
 
 use std::collections::VecDeque;
+use std::sync::OnceLock;
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
@@ -85,6 +86,8 @@ pub(crate) struct Write {
     pub(crate) author: Option<ExecutionId>,
     pub(crate) step: StepId,
     pub(crate) kind: WriteKind,
+    /// The index of the author's flow that describes it, once that has been looked for.
+    pub(crate) flow: OnceLock<Option<usize>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -224,7 +227,8 @@ impl Heap {
             .map(|earlier| &self.writes[earlier])
             .filter(is_same)
             .map_or(id, |earlier| earlier.change);
-        let write = Write { slot, value, previous, change, author, step, kind };
+        let flow = OnceLock::new();
+        let write = Write { slot, value, previous, change, author, step, kind, flow };
 
         let object = &mut self.objects[write.slot.object];
         object.histories.entry(write.slot.key.clone()).or_default().push(id);
@@ -254,6 +258,7 @@ impl Heap {
             author,
             step,
             kind,
+            flow: OnceLock::new(),
         });
         id
     }

@@ -4,6 +4,7 @@ mod clients;
 pub(crate) mod difference;
 pub(crate) mod flows;
 mod format;
+mod frames;
 pub(crate) mod heap;
 mod load;
 mod names;
@@ -15,6 +16,7 @@ use std::sync::OnceLock;
 use serde::Deserialize;
 use squall_collections::{SortedMap, SortedSet};
 
+use self::frames::Frames;
 use self::heap::{Heap, ObjectId, ParsedText, Slot, WriteId};
 use self::source::{Function, Source, Statement};
 use crate::recording::{Message, Step, StepKind};
@@ -32,7 +34,7 @@ pub(crate) struct Model {
     pub(crate) heap: Heap,
     /// Whether the recording lacks its first steps, in which any line may have run.
     pub(crate) is_cut: bool,
-    pub(crate) frames: SortedMap<ObjectId, Frame>,
+    pub(crate) frames: Frames,
     pub(crate) executions: Vec<Execution>,
     pub(crate) steps: Vec<Step>,
     /// The ranges of executions and heap writes of each step.
@@ -199,7 +201,7 @@ impl Model {
     }
 
     pub(crate) fn frame_of(&self, execution: ExecutionId) -> &Frame {
-        &self.frames[&self.executions[execution].frame]
+        &self.frames[self.executions[execution].frame]
     }
 
     /// Returns the part in which a statement began.

@@ -17,14 +17,14 @@ impl Model {
     pub(super) fn find_roots(&mut self) {
         let is_early = |id: ObjectId| self.is_from_start(id);
         let mut roots = SortedSet::new();
-        for (&id, frame) in &self.frames {
+        for (id, frame) in self.frames.iter() {
             if frame.outer.is_none() || (is_early(id) && !frame.has_returned) {
                 roots.insert(id);
             } else if !is_early(id) {
                 let bound = frame.bindings.values().flatten().map(|(_, slot)| slot.object);
                 let scopes = self.scopes(id).chain(bound);
                 roots.extend(
-                    scopes.filter(|scope| is_early(*scope) && self.frames.contains_key(scope)),
+                    scopes.filter(|scope| is_early(*scope) && self.frames.contains(*scope)),
                 );
             }
         }
@@ -45,7 +45,7 @@ impl Model {
                     Some(self.heap.writes[*self.heap.objects[*held].holders.first()?].slot.object)
                 };
                 let mut chain = std::iter::successors(holder(&id), holder).take(VISITED_MAX);
-                if let Some(frame) = chain.find(|id| self.frames.contains_key(id)) {
+                if let Some(frame) = chain.find(|id| self.frames.contains(*id)) {
                     self.add_root(frame);
                 }
             }
@@ -63,7 +63,7 @@ impl Model {
 
     /// Returns a frame and those around it.
     pub(crate) fn scopes(&self, frame: ObjectId) -> impl Iterator<Item = ObjectId> {
-        std::iter::successors(Some(frame), |inner| self.frames[inner].outer)
+        std::iter::successors(Some(frame), |inner| self.frames[*inner].outer)
     }
 
     /// Returns whether an object's keys appear as names in the source.
@@ -72,7 +72,7 @@ impl Model {
     }
 
     pub(crate) fn is_local(&self, slot: &Slot) -> bool {
-        self.frames.contains_key(&slot.object) && !self.is_root(slot.object)
+        self.frames.contains(slot.object) && !self.is_root(slot.object)
     }
 
     pub(crate) fn is_state(&self, slot: &Slot, time: WriteId) -> bool {
@@ -138,8 +138,8 @@ impl Model {
 
     pub(crate) fn root_before_restart(&self, root: ObjectId) -> Option<ObjectId> {
         let function = |frame: &Frame| (frame.source, frame.function);
-        let wanted = function(self.frames.get(&root)?);
+        let wanted = function(self.frames.get(root)?);
         let earlier = &self.processes[&self.process_of(root).previous?].roots;
-        earlier.iter().copied().find(|id| function(&self.frames[id]) == wanted)
+        earlier.iter().copied().find(|id| function(&self.frames[*id]) == wanted)
     }
 }

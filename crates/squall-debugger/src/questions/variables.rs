@@ -117,7 +117,7 @@ impl Debugger {
         let heap = &self.model.heap;
         let mut entries = Vec::new();
         for frame in frames {
-            let bound = self.model.frames[frame]
+            let bound = self.model.frames[*frame]
                 .bindings
                 .values()
                 .filter_map(|bindings| bindings.iter().rfind(|binding| binding.0 <= time));

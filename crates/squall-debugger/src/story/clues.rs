@@ -1,6 +1,7 @@
 //! Finds the entries of a large collection that a failure is about.
 
 use std::fmt;
+use std::ops::Bound::Included;
 
 use serde_json::Value;
 use squall_collections::{SortedMap, SortedSet, sort};
@@ -133,10 +134,14 @@ impl Clues {
         let nested = parts.iter().flatten().filter_map(|part| heap.writes[*part].value.as_ref());
         let has_named_key = heap.objects[write.slot.object].kind != ObjectKind::List;
         let key = has_named_key.then_some(&write.slot.key);
-        let words: SortedSet<String> =
-            nested.chain(value).chain(key).filter_map(Datum::word).collect();
-        let known =
-            words.iter().filter_map(|word| self.0.range(word.clone()..=word.clone()).next());
-        known.map(String::as_str).collect()
+        let find = |word: &str| {
+            let found = self.0.range::<str, _>((Included(word), Included(word))).next();
+            found.map(String::as_str)
+        };
+        let clues = nested.chain(value).chain(key).filter_map(|datum| match datum {
+            Datum::String(text) | Datum::Text(text) => find(text),
+            other => find(&other.word()?),
+        });
+        clues.collect()
     }
 }

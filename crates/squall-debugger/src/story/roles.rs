@@ -82,7 +82,7 @@ impl<'a> Roles<'a> {
 
         // A closure belongs to the function around it.
         let is_in_relay = model.scopes(execution.frame).any(|scope| {
-            let frame = &model.frames[&scope];
+            let frame = &model.frames[scope];
             self.relay_functions.contains(&(frame.source, frame.function))
         });
 
@@ -215,7 +215,7 @@ impl<'a> Roles<'a> {
         let heap = &self.model.heap;
         let write = &heap.writes[id];
         let value = write.value.as_ref().or_else(|| heap.old_value(id));
-        let is_in_frame = self.model.frames.contains_key(&write.slot.object);
+        let is_in_frame = self.model.frames.contains(write.slot.object);
 
         let receipts = &heap.objects[write.slot.object].receipts;
         let is_parsed = receipts.iter().any(|receipt| receipt.write > id);

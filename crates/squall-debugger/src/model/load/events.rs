@@ -80,7 +80,7 @@ impl Loader<'_> {
         let id = self.frame(&event[1])?;
         let Model { frames, heap, .. } = &mut *self.model;
         let bindings =
-            frames.get_mut(&id)?.bindings.entry(event[2].as_str()?.to_owned()).or_default();
+            frames.get_mut(id)?.bindings.entry(event[2].as_str()?.to_owned()).or_default();
 
         // The earlier binding must still apply at the time of the last write.
         if !bindings.is_empty() {
@@ -117,12 +117,12 @@ impl Loader<'_> {
             let first = self.model.first_part(current);
             self.model.executions[first].takes.push(giver);
         } else if kind == HandoverKind::Value {
-            self.model.frames.get_mut(&id)?.argument_giver = Some(giver);
+            self.model.frames.get_mut(id)?.argument_giver = Some(giver);
         } else {
-            self.model.frames.get_mut(&id)?.starter = Some(giver);
+            self.model.frames.get_mut(id)?.starter = Some(giver);
             self.recorder.traffic.remove_handler(id);
             let first = self.model.first_part(giver);
-            if self.model.frames[&id].caller.is_none() {
+            if self.model.frames[id].caller.is_none() {
                 self.model.executions[first].callees.push(id);
             }
         }
@@ -130,9 +130,9 @@ impl Loader<'_> {
         // A callback handles the timer or the response that it has waited for. A library may fire
         // a timer that is due when some other message arrives.
         match (kind, handling) {
-            (HandoverKind::Task, _) => self.model.frames.get_mut(&id)?.handling = handling,
+            (HandoverKind::Task, _) => self.model.frames.get_mut(id)?.handling = handling,
             (HandoverKind::Callback, _) if self.is_unsolicited => {
-                self.model.frames.get_mut(&id)?.handling = None;
+                self.model.frames.get_mut(id)?.handling = None;
             }
             (HandoverKind::Value, Some(handling)) => self.switch_handling(id, handling),
             _ => {}
@@ -176,7 +176,7 @@ impl Loader<'_> {
     }
 
     fn create_object(&mut self, event: &Value) -> Option<()> {
-        let object = self.object(&event[1]).filter(|id| !self.model.frames.contains_key(id))?;
+        let object = self.object(&event[1]).filter(|id| !self.model.frames.contains(*id))?;
         let kind = match event[2].as_str()? {
             "list" => ObjectKind::List,
             "map" => ObjectKind::Map,
@@ -206,7 +206,7 @@ impl Loader<'_> {
 
     fn assign(&mut self, frame: Option<ObjectId>, slot: Slot, value: Option<Datum>) {
         let current = frame.and_then(|id| self.current(id));
-        let (kind, author) = match frame.map(|id| &self.model.frames[&id]) {
+        let (kind, author) = match frame.map(|id| &self.model.frames[id]) {
             _ if self.is_snapshot => (WriteKind::Forgotten, None),
             Some(callee @ Frame { last: None, .. }) => (WriteKind::Parameter, callee.supplier()),
             _ => (WriteKind::Assignment, current),
@@ -251,11 +251,11 @@ impl Loader<'_> {
                 || self.model.statement_of(*at).calls.iter().any(|called| called == name)
         };
         let caller =
-            self.frame(&event[4]).and_then(|id| self.model.frames[&id].last).filter(is_caller);
+            self.frame(&event[4]).and_then(|id| self.model.frames[id].last).filter(is_caller);
         let creator = caller.and_then(|caller| self.model.find_creator(caller, name));
         let depth = caller.map_or(0, |at| self.model.frame_of(at).depth + 1);
 
-        let id = self.object(&event[1]).filter(|id| !self.model.frames.contains_key(id))?;
+        let id = self.object(&event[1]).filter(|id| !self.model.frames.contains(*id))?;
         self.model.heap.objects[id].kind = ObjectKind::Frame;
         for first in
             [caller.map(|caller| self.model.first_part(caller)), creator].into_iter().flatten()
@@ -299,7 +299,7 @@ impl Loader<'_> {
         }
         self.end_statement(id, None);
 
-        let frame = self.model.frames.get_mut(&id).expect("it is a frame");
+        let frame = self.model.frames.get_mut(id).expect("it is a frame");
         frame.has_returned = true;
         frame.conditions = SortedMap::new();
 
@@ -317,7 +317,7 @@ impl Loader<'_> {
     }
 
     fn begin_statement(&mut self, id: ObjectId, index: usize) -> Option<()> {
-        let source = self.model.frames[&id].source;
+        let source = self.model.frames[id].source;
         self.model.sources[source].statements.get(index)?;
         if self.is_snapshot {
             self.recorder.waiting.insert(id, index);
@@ -333,7 +333,7 @@ impl Loader<'_> {
     /// Ends a frame's current statement, before the statement `next` or the frame's end.
     fn end_statement(&mut self, frame: ObjectId, next: Option<usize>) {
         // A statement that was only the last one before a wait does not run again after it.
-        let last = self.model.frames[&frame].last;
+        let last = self.model.frames[frame].last;
         let finished = last.filter(|last| *last < self.run_start && !self.awaits_result(*last));
         let Some(current) = finished.or_else(|| self.current(frame)) else { return };
         self.mark_hidden_updates(current);
@@ -355,7 +355,7 @@ impl Loader<'_> {
     fn awaits_result(&self, at: ExecutionId) -> bool {
         let model = &*self.model;
         let has_returned_since = |callee: &ObjectId| {
-            let frame = &model.frames[callee];
+            let frame = &model.frames[*callee];
             frame.starter.is_none() && frame.has_returned && frame.last >= Some(self.run_start)
         };
         let statement = model.statement_of(at);
@@ -377,7 +377,7 @@ impl Loader<'_> {
         }
 
         let Model { frames, sources, executions, by_statement, heap, .. } = &mut *self.model;
-        let frame = frames.get_mut(&id).expect("it is a frame");
+        let frame = frames.get_mut(id).expect("it is a frame");
         let statement = &sources[frame.source].statements[index];
         let guard =
             statement.guards.iter().filter_map(|guard| frame.conditions.get(guard)).max().copied();
@@ -420,7 +420,7 @@ impl Loader<'_> {
             return Some(self.push_execution(frame, index, None));
         }
 
-        let last = self.model.frames[&frame].last?;
+        let last = self.model.frames[frame].last?;
         if last >= self.run_start {
             return Some(last);
         }

@@ -34,7 +34,7 @@ struct Run {
 impl Loader<'_> {
     /// Makes a frame, and the statement that it is running, work on another message.
     pub(super) fn switch_handling(&mut self, id: ObjectId, handling: StepId) {
-        let frame = self.model.frames.get_mut(&id).expect("it is a frame");
+        let frame = self.model.frames.get_mut(id).expect("it is a frame");
         frame.handling = Some(handling);
         frame.has_switched = true;
         frame.idle_loop = None;
@@ -66,7 +66,7 @@ impl Loader<'_> {
             return;
         }
 
-        let frame = &model.frames[&id];
+        let frame = &model.frames[id];
         let is_unrelated = |step: StepId| {
             let Some(earlier) = model.steps.get(step) else { return false };
             let is_background = frame.caller.is_none()
@@ -83,7 +83,7 @@ impl Loader<'_> {
     /// Returns the handling of the statement that a frame is about to begin or resume.
     pub(super) fn next_handling(&mut self, id: ObjectId, index: usize) -> Option<StepId> {
         let Model { frames, sources, executions, .. } = &mut *self.model;
-        let frame = frames.get_mut(&id).expect("it is a frame");
+        let frame = frames.get_mut(id).expect("it is a frame");
         let source = &sources[frame.source];
         frame.idle_loop = frame.idle_loop.filter(|outer| source.is_within(index, *outer));
 

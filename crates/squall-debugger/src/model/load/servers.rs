@@ -242,7 +242,7 @@ impl Loader<'_> {
             // A hook that runs after the encoding has not supplied the text.
             let handlers = &self.recorder.traffic.handlers;
             let is_earlier = |frame: &ObjectId| {
-                foreign.is_none_or(|(_, next)| self.model.frames[frame].last < Some(next))
+                foreign.is_none_or(|(_, next)| self.model.frames[*frame].last < Some(next))
             };
             let mut own = handlers.iter().filter(|(step, _)| Some(*step) == request);
             let (_, frame) = *own.rfind(|(_, frame)| is_earlier(frame))?;
@@ -254,7 +254,7 @@ impl Loader<'_> {
 
         // One text may be sent by a task for each peer.
         let frame = traffic.io_frame.unwrap_or(self.model.executions[at].frame);
-        let context = self.model.frames[&frame].context;
+        let context = self.model.frames[frame].context;
         if message.wire != Some(Wire::Response) && context > 0 && payload != Payload::Ambiguous {
             traffic.askers.insert(id, context);
         }
@@ -332,9 +332,9 @@ impl Model {
                 flows.iter().any(|flow| flow.to == Target::Result && flow.from.is_copy());
             let callee =
                 self.executions[self.first_part(*at)].callees.last().filter(|_| is_passed)?;
-            self.frames[callee].last
+            self.frames[*callee].last
         };
-        let frame = &self.frames[&handler];
+        let frame = &self.frames[handler];
         std::iter::successors(frame.last.filter(|_| frame.has_returned), inner).last()
     }
 }

@@ -161,11 +161,16 @@ impl Capture {
     fn add_recorded(&mut self, process: &mut Process, batch: &[u8]) {
         let batch = String::from_utf8_lossy(batch);
         let batch = self.servers.network.texts.rewrite(&batch, &mut process.context);
+        let bytes = batch.len();
 
-        // The directory is temporary, and the same run must give the same recording.
-        let events = RawValue::from_string(batch.replace(&process.data, "$DATA_DIR")).ok();
+        // The directory is temporary, and the same run must give the same recording. `contains` is
+        // many times faster than `replace`.
+        let batch = match batch.contains(&process.data) {
+            true => batch.replace(&process.data, "$DATA_DIR"),
+            false => batch.into_owned(),
+        };
         let step = self.current_step(process);
-        self.add_events(step, batch.len(), events);
+        self.add_events(step, bytes, RawValue::from_string(batch).ok());
     }
 
     fn add_received(&mut self, process: &mut Process, socket: u32, bytes: &[u8]) {
