@@ -112,6 +112,11 @@ class Server(unittest.TestCase):
         frame = r'"\x00\x00\x00\x17{\"name\":\"framed\",\"n\":2}"'
         self.assertEqual(texts, [frame, "400 zero bytes", f"{frame}… of 400 bytes"])
 
+    def test_binary_data_is_cut(self) -> None:
+        changes = self.record("frames").find("set")
+        texts = [change[4]["text"] for change in changes if change[3] == "bitmap"]
+        self.assertEqual(texts, ["2,048 zero bytes", f"0x0081{'00' * 62}… of 2,048 bytes"])
+
     def test_response_without_json_has_its_statement(self) -> None:
         audit = self.record("all")
         self.assertTrue(audit.find("respond"))

@@ -15,6 +15,8 @@ import (
 const (
 	// textCharsMax is the length after which a string is cut.
 	textCharsMax = 1000
+	// binaryBytesMax is the length after which data in hexadecimal is cut.
+	binaryBytesMax = 64
 	// exactIntegerMax is the largest integer that every reader of JSON keeps exact.
 	exactIntegerMax = 1 << 53
 	// indirectionsMax ends a chain of pointers and interfaces that leads back to itself.
@@ -229,7 +231,7 @@ func describeOpaqueStruct(live reflect.Value) value {
 func describeBytes(live reflect.Value) value {
 	const bytesMax = (textCharsMax + 1) * utf8.UTFMax
 	var data []byte
-	if live.Kind() == reflect.Slice {
+	if live.Kind() == reflect.Slice || live.CanAddr() {
 		data = live.Bytes()
 	}
 	for i := len(data); i < live.Len() && i < bytesMax; i++ {
@@ -239,9 +241,8 @@ func describeBytes(live reflect.Value) value {
 		data = data[:bytesMax]
 	}
 
-	isBinary := func(char rune) bool { return char < '\t' || char == utf8.RuneError }
-	if text := cut(string(data)); strings.IndexFunc(text, isBinary) < 0 {
-		return value{kind: quoted, text: text}
+	if isText(data) {
+		return value{kind: quoted, text: cut(string(data))}
 	}
 	if server != nil {
 		if text := formatBuffer(data, live.Len()); text != "" {
@@ -250,8 +251,23 @@ func describeBytes(live reflect.Value) value {
 	}
 
 	text := []byte("0x")
-	for i := 0; i < len(data) && len(text) <= textCharsMax; i++ {
+	for i := 0; i < len(data) && i < binaryBytesMax; i++ {
 		text = append(text, hexDigits[data[i]>>4], hexDigits[data[i]&15])
 	}
+	if len(data) > binaryBytesMax {
+		text = append(text, "… of "+groupDigits(live.Len())+" bytes"...)
+	}
 	return value{kind: textual, text: string(text)}
+}
+
+// isText reports whether data is text, as far as a string would show it.
+func isText(data []byte) bool {
+	for count := 0; len(data) > 0 && count < textCharsMax; count++ {
+		char, size := utf8.DecodeRune(data)
+		if char < '\t' || char == utf8.RuneError {
+			return false
+		}
+		data = data[size:]
+	}
+	return true
 }
