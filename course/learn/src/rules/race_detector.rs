@@ -5,6 +5,7 @@ use std::process::Command;
 use std::{env, fs, io};
 
 use squall_terminal::out::shell_quote;
+use squall_workbench::shim::go_build_variables;
 use squall_world::LockedSpawn;
 
 use crate::from_scratch::ExerciseCommands;
@@ -114,7 +115,8 @@ impl Toolchain {
         // Go takes the paths in its reports from `PWD`.
         let mut command = Command::new("go");
         command.args(args).current_dir(dir).env("PWD", dir).env("GORACE", RACE_OPTIONS);
-        let output = command.envs(self.variables.iter().copied()).output_locked().ok()?;
+        command.envs(go_build_variables()).envs(self.variables.iter().copied());
+        let output = command.output_locked().ok()?;
         output.status.success().then(|| String::from_utf8_lossy(&output.stdout).into_owned())
     }
 }

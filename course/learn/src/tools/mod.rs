@@ -13,7 +13,7 @@ use std::{env, fs};
 
 use squall_terminal::exit::Failure;
 use squall_terminal::files;
-use squall_workbench::shim::{BuildNotice, cache_dir};
+use squall_workbench::shim::{BuildNotice, cache_dir, go_build_variables};
 use squall_world::LockedSpawn;
 
 use self::installation::list_dir;
@@ -35,6 +35,7 @@ pub(crate) const SHELL: Tool = Tool { name: "sh", install_url: "your system's pa
 fn run_tool(tool: &Tool, dir: &Path, command: &[&str], stdin: Stdio) -> Result<bool, Failure> {
     let [program, args @ ..] = command else { return Ok(true) };
     let mut child = Command::new(program);
+    child.envs(go_build_variables());
     run_child(tool, child.args(args).current_dir(dir).stdin(stdin).stdout(stderr()))
 }
 

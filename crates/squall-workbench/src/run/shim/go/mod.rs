@@ -26,7 +26,7 @@ pub(crate) use self::binaries::is_go_binary;
 pub(super) use self::overlay::Files;
 pub(super) use self::server::build_server;
 use self::toolchain::{Toolchain, run};
-pub use self::toolchain::{go_hook_variables, go_test_variables};
+pub use self::toolchain::{go_build_variables, go_hook_variables, go_test_variables};
 use super::{LaunchMode, ProgramError, cache, recorder};
 
 /// A binary that has not been used for this long is deleted by the next build of any program.
