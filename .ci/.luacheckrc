@@ -17,7 +17,8 @@ stds.native = {
 }
 
 local common = {
-  "check", "check_with_hint", "exclude", "fail", "hint", "is_number", "matches", "rule", "skip",
+  "check", "check_with_hint", "exclude", "fail", "hint", "is_number", "long_rule", "matches",
+  "rule", "skip",
 }
 local prelude = {
   "call", "clear", "connect", "crash_during_recovery", "highlight", "kill", "note", "on", "receive",

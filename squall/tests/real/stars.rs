@@ -134,6 +134,39 @@ fn a_services_rules_precede_the_runs_of_earlier_stars() {
     assert!(course.learn("check --json").stderr.contains("star 1 of s1-set has no runs"));
 }
 
+#[test]
+fn a_services_long_rules_follow_the_short_ones_of_both_stars() {
+    let long = "long_rule('Takes long.', function() check(false, 'The long one.') end, 1)\n";
+    for (condition, reported) in [("false", "The short one."), ("true", "The long one.")] {
+        let short = format!("rule('Quick.', function() check({condition}, 'The short one.') end)");
+        let course = Course::new(&[long, &short].concat());
+        course.learn("start s1 --from-scratch --dir work").assert_code(0);
+        course.write("work/server.py", "");
+        course.write("work/squall-run.toml", "run = 'python3 server.py'");
+        course.learn("check").assert_code(1).assert_stdout_contains(reported);
+    }
+}
+
+#[test]
+#[ignore = "needs go 1.22"]
+fn go_caches_are_filled_without_a_change_to_the_project() {
+    let shell = Shell::new();
+    fs::create_dir(shell.path("project")).unwrap();
+    fs::write(shell.path("project/go.mod"), "module server\n\ngo 1.22\n").unwrap();
+    fs::write(shell.path("project/server.go"), "package main\n\nfunc main() {}\n").unwrap();
+
+    let mut fill = shell.command("__fill-go-cache");
+    fill.arg(shell.path("project")).env("XDG_CACHE_HOME", shell.path("cache"));
+    // Go's own cache would otherwise move too, and be empty.
+    let go_cache = Command::new("go").args(["env", "GOCACHE"]).output().unwrap().stdout;
+    fill.env("GOCACHE", String::from_utf8(go_cache).unwrap().trim());
+    CommandOutput::from_output("fill", fill.output().unwrap()).assert_code(0);
+
+    let list = |dir: &str| Vec::from_iter(fs::read_dir(shell.path(dir)).unwrap().flatten());
+    assert_eq!(list("project").len(), 2);
+    assert!(list("cache/squall/go").iter().any(|file| file.metadata().unwrap().len() > 500_000));
+}
+
 fn check_syncs(file: &str, commands: &str) -> CommandOutput {
     Course::new(&fixture("syncs.lua")).with_program("1", file, commands).learn("check --rules")
 }

@@ -1,7 +1,8 @@
 //! Runs a service's quickest tests first, so that most failures are reported within seconds.
 //!
-//! The order is: the rule that failed last time, the rules of all required stars, and the run or
-//! search that failed last time. The first failure ends the check. Stars are never awarded here.
+//! The order is: the rule that failed last time, the short rules of all required stars, their other
+//! rules, and the run or search that failed last time. The first failure ends the check. Stars are
+//! never awarded here.
 
 use std::io::{self, IsTerminal};
 
@@ -13,7 +14,8 @@ use super::last_failure::FailedTest;
 use super::star_tests::StarOutcome;
 use super::{Grader, TestSubject};
 use crate::progress::{Progress, STARS_TO_PASS};
-use crate::rules::RulesOutcome;
+use crate::project::Service;
+use crate::rules::{RulesOutcome, Violation};
 use crate::status_line::StatusTicker;
 
 /// The results that a check has before it tests the stars in order.
@@ -38,7 +40,6 @@ impl QuickResults {
 
 impl Grader<'_> {
     pub(super) fn run_quick_tests(&self, subject: &TestSubject) -> Result<QuickResults, Failure> {
-        let mut results = QuickResults::default();
         let end = self.find_end_of_quick_tests(subject)?;
         let last = self.last_failure();
         let (is_rule, is_required) = match &last {
@@ -54,29 +55,61 @@ impl Grader<'_> {
             return Ok(QuickResults::failed(at, outcome));
         }
 
-        for at in (self.selected_stars().start..end).take_while(|_| !stop::is_requested()) {
-            let (Some(rules), TestSubject::Service(service)) = (self.star_rules(at), subject)
-            else {
-                break;
-            };
-            let ticker =
-                StatusTicker::for_star(at + 1, &self.metadata.star[at].title, self.listener);
+        let mut results = match subject {
+            TestSubject::Service(service) => self.check_rules_before(service, end)?,
+            TestSubject::Node(_) => QuickResults::default(),
+        };
+        if results.failure.is_none() && results.rules.iter().all(|(_, outcome)| is_held(outcome)) {
+            results.failure = retry(is_required && !is_rule)?;
+        }
+        Ok(results)
+    }
+
+    /// Checks the rules of the stars before the one at index `end`, until some do not hold.
+    fn check_rules_before(&self, service: &Service, end: usize) -> Result<QuickResults, Failure> {
+        let begin = |at: usize| {
+            let title = &self.metadata.star[at].title;
+            let ticker = StatusTicker::for_star(at + 1, title, self.listener);
             ticker.begin_step("rules");
-            match rules.check(&service.for_rules()?)? {
+            ticker
+        };
+
+        let mut begun = Vec::new();
+        for at in (self.selected_stars().start..end).take_while(|_| !stop::is_requested()) {
+            let Some(rules) = self.star_rules(at) else { break };
+            let _ticker = begin(at);
+            match rules.check_short(&service.for_rules()?)? {
                 RulesOutcome::Broken(violation) if !violation.is_at_start => {
-                    self.remember_failure(at, FailedTest::Rule { title: violation.title.clone() });
-                    return Ok(QuickResults::failed(at, StarOutcome::BrokenRule(violation, None)));
+                    return Ok(self.end_at_rule(at, violation));
                 }
-                outcome @ RulesOutcome::Held { .. } => results.rules.push((at, outcome)),
+                outcome if is_held(&outcome) => begun.push((at, rules, outcome)),
                 outcome => {
-                    results.rules.push((at, outcome));
-                    return Ok(results);
+                    begun.push((at, rules, outcome));
+                    break;
                 }
             }
         }
 
-        results.failure = retry(is_required && !is_rule)?;
+        let mut results = QuickResults::default();
+        for (at, rules, earlier) in begun.into_iter().take_while(|_| !stop::is_requested()) {
+            let _ticker = begin(at);
+            match rules.check_rest(&service.for_rules()?, earlier)? {
+                RulesOutcome::Broken(violation) if !violation.is_at_start => {
+                    return Ok(self.end_at_rule(at, violation));
+                }
+                outcome if is_held(&outcome) => results.rules.push((at, outcome)),
+                outcome => {
+                    results.rules.push((at, outcome));
+                    break;
+                }
+            }
+        }
         Ok(results)
+    }
+
+    fn end_at_rule(&self, at: usize, violation: Violation) -> QuickResults {
+        self.remember_failure(at, FailedTest::Rule { title: violation.title.clone() });
+        QuickResults::failed(at, StarOutcome::BrokenRule(violation, None))
     }
 
     /// Returns the index after the last star whose failure may end the check before the earlier
@@ -115,4 +148,8 @@ impl Grader<'_> {
         }
         Ok(())
     }
+}
+
+const fn is_held(outcome: &RulesOutcome) -> bool {
+    matches!(outcome, RulesOutcome::Held { .. })
 }

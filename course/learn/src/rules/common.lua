@@ -13,6 +13,11 @@ function rule(title, body, star)
   rules[#rules + 1] = { title = title, body = body, star = star or 2 }
 end
 
+function long_rule(title, body, star)
+  rule(title, body, star)
+  rules[#rules].is_long = true
+end
+
 function exclude(title)
   local index = assert(position(title), "unknown rule: " .. title)
   return table.remove(rules, index).body

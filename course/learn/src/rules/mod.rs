@@ -92,8 +92,16 @@ pub(crate) struct Rules<'a> {
     is_threaded: bool,
     /// The result of the script's survey, which every rule gets.
     surveyed: OnceLock<serde_json::Value>,
+    counts: OnceLock<Counts>,
     /// The log of a service that is recorded for the debugger.
     observations: Option<ObservationLog>,
+}
+
+/// The numbers of a star's rules, among which the long ones are last.
+#[derive(Clone, Copy, Debug)]
+struct Counts {
+    short: usize,
+    all: usize,
 }
 
 /// A rule that the program breaks.
@@ -165,6 +173,7 @@ impl<'a> Rules<'a> {
             title: None,
             is_threaded: false,
             surveyed: OnceLock::new(),
+            counts: OnceLock::new(),
             observations: None,
         }
     }
@@ -187,13 +196,46 @@ impl<'a> Rules<'a> {
 
     /// Checks the rules until the program breaks one.
     pub(crate) fn check(&self, subject: &TestedProgram) -> Result<RulesOutcome, Failure> {
+        self.check_rest(subject, self.check_short(subject)?)
+    }
+
+    /// Checks the rules that are neither long nor threaded.
+    pub(crate) fn check_short(&self, subject: &TestedProgram) -> Result<RulesOutcome, Failure> {
         // A simulation pins its thread to one CPU, which the workers must not inherit.
-        let count = || self.survey(subject, shared_pool(subject)).map_err(invalid_script_error);
-        let count = threads::join(count, || ()).0?;
-        let (mut next, mut skipped) = (0, Vec::new());
+        let survey = || self.survey(subject, shared_pool(subject)).map_err(invalid_script_error);
+        let counts = threads::join(survey, || ()).0?;
+        self.check_range(subject, 0..counts.short)
+    }
+
+    /// Continues after [`Self::check_short`], whose result is `earlier`.
+    pub(crate) fn check_rest(
+        &self,
+        subject: &TestedProgram,
+        earlier: RulesOutcome,
+    ) -> Result<RulesOutcome, Failure> {
+        let counts = self.counts.get().expect("the survey has counted the rules");
+        let outcome = earlier.and_then(|| self.check_range(subject, counts.short..counts.all))?;
+
+        // These come last, because their failures cannot be repeated exactly.
+        match subject {
+            TestedProgram::Service(launcher, _) if !stop::is_requested() => {
+                outcome.and_then(|| threaded::check(self, launcher))
+            }
+            _ => Ok(outcome),
+        }
+    }
+
+    fn check_range(
+        &self,
+        subject: &TestedProgram,
+        indices: Range<usize>,
+    ) -> Result<RulesOutcome, Failure> {
+        let mut next = indices.start;
+        let mut skipped = Vec::new();
         let mut used_real_time = false;
-        while next < count && !stop::is_requested() {
-            for (index, subject, outcome) in self.attempt_until_failure(subject, next..count)? {
+        while next < indices.end && !stop::is_requested() {
+            let attempts = self.attempt_until_failure(subject, next..indices.end)?;
+            for (index, subject, outcome) in attempts {
                 next = index + 1;
                 used_real_time |= !subject.uses_virtual_time();
                 match self.repeat_alone(&subject, index, outcome)? {
@@ -213,26 +255,11 @@ impl<'a> Rules<'a> {
                 }
             }
         }
-
-        // These come last, because their failures cannot be repeated exactly.
-        let mut outcome = match subject {
-            TestedProgram::Service(launcher, _) if !stop::is_requested() => {
-                threaded::check(self, launcher)?
-            }
-            _ => return Ok(RulesOutcome::Held { count, skipped, used_real_time }),
-        };
-        if let RulesOutcome::Held { count: total, skipped: gaps, used_real_time: is_real } =
-            &mut outcome
-        {
-            *total += count;
-            *is_real |= used_real_time;
-            gaps.extend(skipped);
-        }
-        Ok(outcome)
+        Ok(RulesOutcome::Held { count: indices.len(), skipped, used_real_time })
     }
 
-    /// Runs the script's survey, if the star has rules. Returns their number.
-    fn survey(&self, subject: &TestedProgram, pool: Option<ProcessPool>) -> mlua::Result<usize> {
+    /// Runs the script's survey, if the star has rules. Returns their numbers.
+    fn survey(&self, subject: &TestedProgram, pool: Option<ProcessPool>) -> mlua::Result<Counts> {
         let is_pooled = pool.is_some();
         let (lua, _host, rules) = self.load(subject, pool)?;
         let definitions: Table = lua.globals().get("rules")?;
@@ -252,7 +279,8 @@ impl<'a> Rules<'a> {
                 Ok(None) | Err(_) => {}
             }
         }
-        Ok(rules.len())
+        let short = rules.partition_point(|rule| !is_long(rule));
+        Ok(*self.counts.get_or_init(|| Counts { short, all: rules.len() }))
     }
 
     /// Attempts rules in parallel. Returns each one's index, the program with the clock that it
@@ -385,6 +413,7 @@ impl<'a> Rules<'a> {
         if let Some(title) = self.title {
             rules.retain(|rule| rule.get::<String>("title").is_ok_and(|it| it == title));
         }
+        rules.sort_by_key(is_long);
         Ok((lua, host, rules))
     }
 
@@ -495,6 +524,10 @@ impl<'a> Rules<'a> {
     }
 }
 
+fn is_long(rule: &Table) -> bool {
+    rule.contains_key("is_long").unwrap_or(false)
+}
+
 /// Returns the hint for a failure, given the one that the rule has set.
 fn choose_hint(host: &ProgramHost, own: Option<String>) -> Option<String> {
     if host.is_starting {
@@ -526,6 +559,20 @@ fn shared_pool(subject: &TestedProgram) -> Option<ProcessPool> {
 
 fn invalid_script_error(error: mlua::Error) -> Failure {
     Failure::data(format!("cannot run the lesson's rules: {error}"))
+}
+
+impl RulesOutcome {
+    /// Checks further rules if these have held, and combines the results.
+    fn and_then(self, check: impl FnOnce() -> Result<Self, Failure>) -> Result<Self, Failure> {
+        let Self::Held { count, skipped, used_real_time } = self else { return Ok(self) };
+        let mut outcome = check()?;
+        if let Self::Held { count: total, skipped: gaps, used_real_time: is_real } = &mut outcome {
+            *total += count;
+            *is_real |= used_real_time;
+            gaps.splice(..0, skipped);
+        }
+        Ok(outcome)
+    }
 }
 
 impl Violation {

@@ -162,7 +162,8 @@ impl RuleRun {
         let mut rules = self.rules();
         let subject = self.subject()?;
         let failed = |error: mlua::Error| RecordingError::Failed(error.to_string());
-        if rules.survey(&subject, super::shared_pool(&subject)).map_err(failed)? <= self.variant {
+        let counts = rules.survey(&subject, super::shared_pool(&subject)).map_err(failed)?;
+        if counts.all <= self.variant {
             return Err(RecordingError::Unreadable);
         }
 

@@ -150,7 +150,7 @@ rule("A retry has the same room, sender and ID as its original, and only gets an
   end
 end)
 
-rule("A room keeps its messages and recognizes their retries, however old they are.", function()
+long_rule("A room keeps its messages and recognizes their retries, however old.", function()
   hint [[A retry or a reader can arrive at any time. Does a room ever drop a message or an ID,
     because of its age or a limit on their number?]]
   boot()

@@ -215,7 +215,7 @@ rule("An agent retries with a random delay, whose limit doubles from 100 ms up t
   check(now() - failed < 0.45, "A success did not reset the agent's backoff.")
 end, 1)
 
-rule("An agent keeps its lines through an outage of any length.", function()
+long_rule("An agent keeps its lines through an outage of any length.", function()
   hint [[Does ship keep retrying the same lines, without a limit on the attempts or on their time?
     Can the calculation of the delay overflow after a thousand failures?]]
   start_agent(append_file("app.log", "first\nsecond\n"))

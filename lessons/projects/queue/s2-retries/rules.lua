@@ -180,7 +180,7 @@ rule("A submission with a known key returns the original task, and stores nothin
   end
 end)
 
-rule("A key is remembered, whatever its text and age, and however many others follow.", function()
+long_rule("A key is remembered, whatever its text and age, and however many follow.", function()
   hint [[Do you compare the exact key and nothing else? A retry can arrive at any time, so does a
     key ever expire, get evicted, or go missing in recovery?]]
   start()

@@ -255,7 +255,7 @@ rule("Rejected requests leave a candidate or a leader in its state.", function()
   disturb("leader", "n1")
 end)
 
-rule("A node keeps trying, however long its peer is silent.", function()
+long_rule("A node keeps trying, however long its peer is silent.", function()
   hint "Does a candidate start a new election after every timeout, without a limit or a backoff?"
   boot(2)
   local is_fast = fast_forward()

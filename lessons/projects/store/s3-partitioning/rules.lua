@@ -79,7 +79,7 @@ local function expect_no_copy(key)
   end
 end
 
-rule("The ring wraps around, and a server's points do not depend on the others.", function()
+long_rule("The ring wraps around, and a server's points do not depend on the others.", function()
   hint "Which server owns a key whose position is past the last point?"
   boot()
   -- With one server, about one key in 129 is past the last point.

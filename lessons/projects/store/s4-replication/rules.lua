@@ -152,7 +152,7 @@ rule("A server votes for at most one candidate per term, and never in an old ter
   expect(true, "n3", 21, "n1 refused the first candidate of term 21.")
 end)
 
-rule("Of five servers, only a majority of granted votes elects.", function()
+long_rule("Of five servers, only a majority of granted votes elects.", function()
   hint [[Does each campaign count only its own granted votes, with the candidate's saved and counted
     once, against a majority of all servers? After a loss, does it wait for the timer?]]
   local others = boot(5)
