@@ -23,9 +23,18 @@ local function intrude(db, pair, command, after)
   pair:start(db:client("user of " .. key, node_of(db, key)), command, after)
 end
 
-local function check_intruder(db, start)
+-- If `is_held`, each transfer stays at its current step while the commands of `start` run.
+local function check_intruder(db, start, is_held)
   local pairs = stagger(db, routes_through("n1"), function(pairs)
+    if is_held then
+      db.cluster:partition { "n1" }
+      history.poll(0.03)
+    end
     for _, pair in ipairs(pairs) do start(pair) end
+    if is_held then
+      history.poll(0.1)
+      db.cluster:heal()
+    end
   end)
   history.finish(2 + db.slack)
   db.cluster:heal()
@@ -38,11 +47,14 @@ rule("A read never shows half of a transfer.", function()
     meanwhile (requirement 4)?]]
   local db = database.launch(TWO_SHARDS)
   for _, name in ipairs { "GET", "MGET" } do
-    check_intruder(db, function(pair)
+    local function read_in_turn(pair)
       for _, keys in ipairs { { pair.from, pair.to }, { pair.to, pair.from } } do
         intrude(db, pair, { name, keys[1] }, function() intrude(db, pair, { name, keys[2] }) end)
       end
-    end)
+    end
+
+    -- Two reads in turn may take longer than the message that completes a transfer.
+    check_intruder(db, read_in_turn, true)
   end
 
   hint [[Separate reads of two shards happen at different moments, and a transfer can come between
