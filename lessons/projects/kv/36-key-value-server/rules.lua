@@ -77,9 +77,14 @@ local function stay_silent()
   sleep(7300)
 end
 
+-- A later stage may give a new server time to elect itself, during which it can refuse commands.
+local settings = { election_seconds = 0 }
+
 local function boot()
   start()
-  return tcp_connect("client")
+  local client, deadline = tcp_connect("client"), now() + settings.election_seconds
+  while now() < deadline and ask(client, { "GET", "k" }):find("^%-TRYAGAIN") do sleep(0.1) end
+  return client
 end
 
 -- Returns strings that look like RESP, are not UTF-8, or differ only in case.
@@ -257,7 +262,7 @@ rule("Malformed input closes its connection, and no other.", function()
     and then close the connection? Library functions for numbers accept more than digits.]]
   local client, head = boot(), "*3\r\n" .. bulk("SET") .. bulk("k")
   local inputs = {
-    "*x\r\n", "*17\r\n", head .. ":1\r\nv\r\n", head .. "$-2\r\n", head .. "$\r\n\r\n",
+    "*x\r\n", "*0\r\n", "*17\r\n", head .. ":1\r\nv\r\n", head .. "$-2\r\n", head .. "$\r\n\r\n",
     head .. "$1x\r\nv\r\n", head .. "$1\r\nvalue\r\n",
     head .. "$" .. STRING_BYTES_MAX + 1 .. "\r\n", "*" .. ("0"):rep(100000),
     "*-1\r\n", head .. "$-1\r\n", head .. "$+1\r\nv\r\n", head .. "$ 1\r\nv\r\n",
@@ -268,8 +273,10 @@ rule("Malformed input closes its connection, and no other.", function()
     faulty:write(input)
     local line, why = faulty:read_line()
     if line and line:find("^%-") then line, why = faulty:read_line() end
-    check(not line and why == "closed", "The server did not close the connection after %s.",
-      show_bytes(input))
+    if line then
+      fail("The server replied %s to %s, which is malformed.", show_bytes(line), show_bytes(input))
+    end
+    check(why == "closed", "The server did not close the connection after %s.", show_bytes(input))
     expect(client, { "GET", "k" }, NULL)
   end
   hint "Do you execute each complete command, even if malformed input follows it in the same read?"
@@ -436,3 +443,5 @@ threaded_rule("On real threads, concurrent commands are atomic and logged in ord
   check_safety(actual == bulk(tostring(count)), "After %s increments and a restart, n is %s.",
     count, show_bytes(actual))
 end)
+
+return settings

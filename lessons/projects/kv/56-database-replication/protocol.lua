@@ -1,7 +1,7 @@
 -- The bodies of those rules of "A key-value server" that apply to a cluster of one node. Including
 -- this file adds no rule.
 
-include "key-value-server"
+local settings = include "key-value-server"
 
 -- These need values of 1 MiB, the format of commands.log, or hours with a running node.
 exclude "Keys and values may contain any bytes, and be empty or large."
@@ -13,6 +13,7 @@ exclude "Recovery keeps every complete record, and removes a torn one."
 exclude "On real threads, concurrent commands are atomic and logged in order."
 
 return {
+  settings = settings,
   replies = exclude "Each command has the specified reply, whatever the case of its name.",
   errors = exclude "An invalid command gets one error, changes nothing, and keeps its connection.",
   splitting = exclude "A command may be split after any byte.",
