@@ -13,6 +13,8 @@ local ONE_NODE, THREE_NODES = { nodes = { "n1" } }, { nodes = { "n1", "n2", "n3"
 local DELAY_SECONDS = 0.02
 local CLIENTS_REMEMBERED = 10000
 
+protocol.settings.election_seconds = 5
+
 rule("A majority elects a leader, even without the first node.", function()
   hint [[Does every member start as a follower, and become a candidate after a random timeout? Does
     a candidate with the votes of a majority, its own included, report role:leader?]]
@@ -231,6 +233,8 @@ rule("A majority serves while the third member is cut off, and after it returns.
   db:wait_until_serving()
   db:verify(followers[1])
 end)
+
+include("database-failover", "safety.lua")
 
 rule("The leader's copy survives a power loss.", replication.power_loss)
 

@@ -151,6 +151,30 @@ rule("Changes that are requested at once all take effect.", function()
   db:wait_until_ready()
 end)
 
+-- Checks that `leader`, which is cut off and has tried to remove `followers[1]`, counts that node
+-- again once the others have overwritten the change.
+local function check_change_is_undone(db, leader, followers)
+  db:set(followers[1], "k", "old")
+
+  -- The restart keeps the old leader from forwarding a removal to its successor.
+  db:lose_power(leader)
+  db:start(leader)
+  db.cluster:heal()
+  db:verify_copy(leader, { "k" }, 5)
+
+  -- A removal with an unknown outcome may have taken effect nevertheless.
+  if #long_life.members(db, leader, "a") < #db.nodes then return end
+
+  -- Of the survivors, only the old leader has these writes. So it must win, with the vote of the
+  -- node that it had tried to remove.
+  db.cluster:partition({ followers[1] })
+  for _, value in ipairs { "newer", "newest" } do db:set(leader, "k", value) end
+  db:lose_power(followers[2])
+  db.cluster:heal()
+  db:wait_until_serving()
+  db:verify(followers[1])
+end
+
 rule("An isolated leader cannot remove the other members.", function()
   hint [[Does a leader refuse a change while an earlier one is uncommitted? Otherwise, it can remove
     all other members, and become a majority by itself (requirement 7).]]
@@ -170,26 +194,48 @@ rule("An isolated leader cannot remove the other members.", function()
 
   hint [[When a deposed leader discards an uncommitted change, does it return to the previous list
     of members (requirement 7)?]]
-  db:set(followers[1], "k", "old")
-
-  -- The restart keeps the old leader from forwarding the removals to its successor.
-  db:lose_power(leader)
-  db:start(leader)
-  db.cluster:heal()
-  db:verify_copy(leader, { "k" }, 5)
-
-  -- Their outcomes were unknown, so they may have taken effect nevertheless.
-  if #long_life.members(db, leader, "a") < #db.nodes then return end
-
-  -- Of the survivors, only the old leader has these writes. So it must win, with the vote of the
-  -- node that it had tried to remove.
-  db.cluster:partition({ followers[1] })
-  for _, value in ipairs { "newer", "newest" } do db:set(leader, "k", value) end
-  db:lose_power(followers[2])
-  db.cluster:heal()
-  db:wait_until_serving()
-  db:verify(followers[1])
+  check_change_is_undone(db, leader, followers)
 end)
+
+-- Lets a write that fills the log commit while a removal is in the leader's log alone. The times
+-- of the write, the removal and the cut are in seconds, with 0.03 s for each message.
+local function compact_during_change(write_at, removal_at, cut_at)
+  hint [[A change takes effect before it is committed, and may still be overwritten. Does a snapshot
+    have the members as of its own last entry, rather than the latest ones (requirement 4)?]]
+  local db = database.launch(THREE_NODES)
+  local leader, followers = db:leader()
+  db.cluster:delay(0.03)
+
+  -- The value fills a batch of a usual size, so the removal follows in another request.
+  local write = { "SET", "filler", long_life.random_bytes(300 * 1024) }
+  local removal = { "REMOVEMEMBER", "a", followers[1] }
+  local steps = {
+    { write_at, function() db:client("writer", leader):send(write) end },
+    { removal_at, function() db:client("operator", leader):send(removal) end },
+    { cut_at, function() db.cluster:cut({ leader }, followers) end },
+  }
+  table.sort(steps, function(first, second) return first[1] < second[1] end)
+  local begun = now()
+  for _, step in ipairs(steps) do
+    sleep(math.max(begun + step[1] - now(), 0))
+    step[2]()
+  end
+  sleep(1)
+
+  -- Without a new leader, the removal has reached a follower, and the scenario proves nothing.
+  db.cluster:partition({ leader })
+  local has_successor = db:eventually(5, function()
+    return db:info(followers[1]).role == "leader" or db:info(followers[2]).role == "leader"
+  end)
+  if has_successor then check_change_is_undone(db, leader, followers) end
+end
+
+-- A leader may append a change at once, or first confirm that it still leads.
+for _, times in ipairs { { 0, 0.05, 0.045 }, { 0.01, 0, 0.105 } } do
+  rule("A snapshot does not keep a change of members that is later discarded.", function()
+    compact_during_change(unpack(times))
+  end)
+end
 
 -- Returns the first of the nodes to report that it leads, before its messages can have arrived.
 local function catch_new_leader(db, nodes)
