@@ -234,6 +234,10 @@ impl Sandbox {
 
     /// Runs squall in the given directory.
     fn run_squall(&self, words: &[&str], dir: &Path) -> Result<ProgramOutput, Error> {
+        self.squall_command(words, dir).run()
+    }
+
+    fn squall_command(&self, words: &[&str], dir: &Path) -> Program {
         let lessons = root().join("lessons");
         let program = Program::new(&self.squall).args(words).current_dir(dir);
         // Clear `PYTHONUNBUFFERED`: learners do not set it, so their output is buffered until it is
@@ -242,7 +246,6 @@ impl Sandbox {
             .env(LESSONS_VARIABLE, lessons)
             .env(PROJECTS_VARIABLE, root().join("lessons/projects"))
             .env("PYTHONUNBUFFERED", "")
-            .run()
     }
 
     /// Creates a scratch directory with the given name.

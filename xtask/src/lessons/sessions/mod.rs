@@ -44,7 +44,7 @@ pub struct Options {
     /// mistake may then get any hint.
     #[arg(long)]
     real_time: bool,
-    /// Also replay each saved failure, which must have the same hash.
+    /// Also replay the last run of each star in new processes, which must give the same hash.
     #[arg(long)]
     replay: bool,
     /// Leave out the mistakes that only the third star rejects.

@@ -73,7 +73,7 @@ pub(super) struct Project<'a> {
     pub(super) session: &'a Lesson,
     pub(super) language: &'static str,
     pub(super) is_real_time: bool,
-    /// Whether a saved failure must also replay.
+    /// Whether a saved run must also replay.
     pub(super) replays: bool,
 }
 

@@ -41,8 +41,8 @@ pub(super) fn star_checks<'a>(
         }
     };
     let stars = if options.piece { vec![2] } else { [vec![1, 3], vec![2; options.times]].concat() };
-    // The limit is for simulations. CI shares its cores, so its times mean nothing.
-    let is_timed = !options.piece && !options.real_time;
+    // The limit is for one simulated check. CI shares its cores, so its times mean nothing.
+    let is_timed = !options.piece && !options.real_time && !options.replay;
     let solution = move |project: Project<'_>, dir: &Path| {
         project.apply_solution(dir)?;
         let mut complaints =
@@ -162,24 +162,24 @@ fn check_star(
     if !may_use_real_time && (result["clock"] == "wall" || result["engine"] == "layer") {
         return Ok(Some(format!("star {star} did not run on the shims: {result}")));
     }
-    match project.replays && verdict != HELD && result["engine"] == "shims" {
+    match project.replays && result["engine"] == "shims" {
         true => check_replay(project, dir),
         false => Ok(None),
     }
 }
 
-/// Returns whether a result has one of these hints. `KEY: TEXT` also gives the first words. Without
-/// them, a broken rule always fits, because the rules precede the runs.
+/// Returns whether a result has one of these hints. `KEY: TEXT` also gives the first words.
 fn has_hint(result: &Value, expected: &str) -> bool {
     let (keys, start) = expected.split_once(": ").unwrap_or((expected, ""));
     let words = result["hint"].as_str().unwrap_or_default().split_whitespace();
-    keys.split(", ").chain(start.is_empty().then_some("rule")).any(|key| result["hint-key"] == key)
+    keys.split(", ").any(|key| result["hint-key"] == key)
         && Vec::from_iter(words).join(" ").starts_with(start)
 }
 
-/// Checks that the latest run in `dir` has the same hash again.
+/// Checks that the latest run in `dir` has the same hash again, with a new process for each start.
 fn check_replay(project: Project<'_>, dir: &Path) -> Result<CheckFailure, Error> {
-    let ran = project.sandbox.run_squall(&["replay"], dir)?;
+    let ran =
+        project.sandbox.squall_command(&["replay"], dir).env("SQUALL_LAUNCHERS", "0").run()?;
     let is_identical = ran.stdout.contains("identical run");
     Ok((!is_identical).then(|| format!("the replay differs: {}{}", ran.stdout, ran.stderr)))
 }
