@@ -39,6 +39,8 @@
 --   db:info(node)                           the lines of INFO, as a table of strings
 --   db:leader(shard = "a", among, seconds = 5)  waits until exactly one of the running members, or
 --                                           of `among`, leads. Returns it, and a list of the others
+--   db:catch_leader(nodes, seconds)         the first of them to report that it leads, before its
+--                                           next messages can have arrived; or nil
 --   db:wait_until_serving(nodes, seconds = 5, shards)  each node can write to each shard with slots
 --   db:wait_until_ready(seconds = 5)        also, each running member has caught up
 --   db:owner(key), db:key_of(shard, prefix) a key's shard; a new key of a shard, if it has slots
@@ -62,7 +64,7 @@ local database = { resp = resp, slots = slots, OK = resp.OK }
 local COMMAND_SECONDS, RECOVERY_SECONDS = 2, 5
 -- A node may never reply to a command that it has forwarded to a dead leader.
 local ATTEMPT_SECONDS = 1
-local POLL_SECONDS = 0.1
+local POLL_SECONDS, QUICK_POLL_SECONDS = 0.1, 0.01
 local SLACK_SECONDS = 2
 local PIPELINE_COMMANDS = 16
 -- A shard with fewer than about 100 slots may count as having none.
@@ -363,6 +365,19 @@ function Database:leader(shard, among, seconds)
     seconds, table.concat(leaders, ", "))
   note(leaders[1] .. " reports role:leader")
   return leaders[1], database.without(among, leaders[1])
+end
+
+function Database:catch_leader(nodes, seconds)
+  local deadline = now() + seconds
+  while now() < deadline do
+    for _, node in ipairs(nodes) do
+      if self:info(node).role == "leader" then
+        note(node .. " reports role:leader")
+        return node
+      end
+    end
+    sleep(QUICK_POLL_SECONDS)
+  end
 end
 
 function Database:owner(key)

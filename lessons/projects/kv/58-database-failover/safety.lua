@@ -55,20 +55,6 @@ local function compare_copies(db, keys)
   end
 end
 
--- Returns the first node to report that it leads, before its next messages can have arrived.
-local function catch_leader(db, nodes, seconds)
-  local deadline = now() + seconds
-  while now() < deadline do
-    for _, node in ipairs(nodes) do
-      if db:info(node).role == "leader" then
-        note(node .. " reports role:leader")
-        return node
-      end
-    end
-    sleep(POLL_SECONDS)
-  end
-end
-
 rule("A deposed leader never applies a change that only it has stored.", function()
   hint [[The end of a follower's log may come from a deposed leader. Does a follower commit only up
     to the last entry that the request has confirmed, even if the leader's commit index is higher?
@@ -133,7 +119,7 @@ rule("A change from an earlier term is not lost once it has been revealed.", fun
   -- The second leader alone gets an entry with the same index as x, and a later term.
   db.cluster:delay(DELAY_SECONDS)
   db:start(followers)
-  local second = catch_leader(db, followers, RECOVERY_SECONDS) or db:leader("a", followers)
+  local second = db:catch_leader(followers, RECOVERY_SECONDS) or db:leader("a", followers)
   local third = database.without(followers, second)[1]
   db:kill(third)
   begin_set(db, second, "y", "2"):await(0.2)
@@ -157,7 +143,7 @@ end)
 -- `late` must be paused, and cut off from `early`.
 local function vote_twice(db, round, early, late, voter)
   local keys = { "first" .. round, "second" .. round }
-  if not catch_leader(db, { early }, RECOVERY_SECONDS) then
+  if not db:catch_leader({ early }, RECOVERY_SECONDS) then
     db:resume(late)
     return {}
   end
@@ -170,7 +156,7 @@ local function vote_twice(db, round, early, late, voter)
   local writer = begin_set(db, early, keys[1], "1")
 
   db:resume(late)
-  if catch_leader(db, { late }, 0.5) then db:set(late, keys[2], "2") end
+  if db:catch_leader({ late }, 0.5) then db:set(late, keys[2], "2") end
   db.cluster:heal()
   if resp.same(writer:await(1), resp.OK) then keep(db, keys[1], "1") end
   return keys

@@ -237,18 +237,6 @@ for _, times in ipairs { { 0, 0.05, 0.045 }, { 0.01, 0, 0.105 } } do
   end)
 end
 
--- Returns the first of the nodes to report that it leads, before its messages can have arrived.
-local function catch_new_leader(db, nodes)
-  local deadline = now() + 5
-  while now() < deadline do
-    for _, node in ipairs(nodes) do
-      if db:info(node).role == "leader" then return node end
-    end
-    sleep(0.01)
-  end
-  return (db:leader("a", nodes))
-end
-
 -- The first counterexample in Diego Ongaro's "bug in single-server membership changes" (2015).
 rule("Changes by two successive leaders cannot create two majorities.", function()
   hint [[Does a new leader commit an entry of its own term before it begins a change? Until then, a
@@ -260,7 +248,7 @@ rule("Changes by two successive leaders cannot create two majorities.", function
   db:client("operator", old_leader):send { "ADDMEMBER", "a", "n5" }
 
   db.cluster:delay(0.03)
-  local new_leader = catch_new_leader(db, others)
+  local new_leader = db:catch_leader(others, 5) or db:leader("a", others)
   local follower, voter = unpack(without(others, new_leader))
   db:lose_power(voter)
   db:call(new_leader, { "REMOVEMEMBER", "a", old_leader }, 1)

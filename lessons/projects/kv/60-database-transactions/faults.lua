@@ -53,6 +53,7 @@ rule("A read never shows half of a transfer.", function()
       end
     end
 
+    check_intruder(db, read_in_turn)
     -- Two reads in turn may take longer than the message that completes a transfer.
     check_intruder(db, read_in_turn, true)
   end
