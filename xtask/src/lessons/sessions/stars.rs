@@ -41,8 +41,8 @@ pub(super) fn star_checks<'a>(
         }
     };
     let stars = if options.piece { vec![2] } else { [vec![1, 3], vec![2; options.times]].concat() };
-    // The limit is for one simulated check. CI shares its cores, so its times mean nothing.
-    let is_timed = !options.piece && !options.real_time && !options.replay;
+    // The limit is for simulations. CI shares its cores, so its times mean nothing.
+    let is_timed = !options.piece && !options.real_time;
     let solution = move |project: Project<'_>, dir: &Path| {
         project.apply_solution(dir)?;
         let mut complaints =
@@ -117,6 +117,14 @@ fn check_star_earned(
         session.name,
         took.as_secs()
     ))?;
+
+    let is_simulated = !project.is_real_time && !session.is_real_time();
+    if project.replays
+        && is_simulated
+        && let Some(complaint) = check_replay(project, dir)?
+    {
+        return Ok(Some(complaint));
+    }
     Ok((is_timed && took > STAR_TIME_MAX).then(|| format!("star {star} took over a minute")))
 }
 
@@ -162,7 +170,7 @@ fn check_star(
     if !may_use_real_time && (result["clock"] == "wall" || result["engine"] == "layer") {
         return Ok(Some(format!("star {star} did not run on the shims: {result}")));
     }
-    match project.replays && result["engine"] == "shims" {
+    match project.replays && verdict != HELD && result["engine"] == "shims" {
         true => check_replay(project, dir),
         false => Ok(None),
     }
