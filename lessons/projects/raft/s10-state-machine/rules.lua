@@ -6,16 +6,15 @@ local entries, append, confirm = raft.entries, raft.append, raft.confirm
 local await_entry, expect, expect_commit = raft.await_entry, raft.expect, raft.expect_commit
 
 -- Starting a server is expensive, and a state machine is unlikely to break these rules.
-exclude "A node that sees a later term enters it as a follower."
 exclude "A heartbeat postpones the election, unless it is from an earlier term."
 exclude "A granted vote postpones the election, and a denied request does not."
 exclude "A candidate has no leader until it wins or receives a heartbeat."
 exclude "Rejected requests leave a candidate or a leader in its state."
 exclude "A node without peers elects itself."
 exclude "If the last terms are equal, a node votes for a log that is at least as long."
-exclude "A follower's log and commit index are right after any series of requests."
 exclude "A leader commits an entry when three nodes out of 5 have it."
--- This session's rule on real threads covers this one.
+-- This session's own rules cover these.
+exclude "Clients see only committed entries."
 exclude "On real threads, each write gets one entry of its own."
 
 -- Makes n1 the leader of three nodes, with the committed entries 1 to 3. Returns its term.
@@ -214,6 +213,61 @@ rule("A client gets the outcome of its own entry, even from a deposed leader.", 
   expect_response(under_write, 409, nil, "a write whose entry was replaced by another write")
   expect("/debug", { stateMachine = function(it) return equal(it, { a = "kept", k = 6 }) end }, 0,
     "The data should reflect exactly the committed entries.")
+end)
+
+-- The next two rules are for leaders that confirm a read with heartbeats instead of an entry.
+rule("A read needs a majority that has confirmed the leader since its arrival.", function()
+  hint "Does a new leader commit its no-op once three nodes out of five have it?"
+  local term = elect(boot_with_log(5, 2))
+  confirm(await_entry("n2", term, 3))
+  confirm(await_entry("n3", term, 3))
+  expect_commit(3, "n2 and n3 confirmed the no-op")
+
+  hint "Does a read wait for more than half of all nodes, and count each of them once?"
+  on({ path = APPEND, dest = "n2" }, confirm)
+  local status = call("GET", "/kv/k")
+  check(status ~= 200, "n1 served a read although only n2 responds, in a cluster of five.")
+
+  hint [[Does a read count only responses to requests that were sent after it arrived? A follower
+    may have voted for a new leader since it responded to an earlier one.]]
+  clear()
+  local earlier = await_entry("n3", term, 3)
+  local read = request("GET", "/kv/k")
+  sleep(0.05)
+  note("n3's response was delayed. Meanwhile, n3 to n5 may have elected a leader and changed k")
+  confirm(earlier)
+  check(not matches(receive(read, 2), { status = 200 }),
+    "n1 served a read after n3 had confirmed only a request that was older than the read.")
+end)
+
+rule("A new leader's reads reflect the writes of earlier terms.", function()
+  hint [[Does a read wait until the leader has committed an entry of its own term? Until then, its
+    commit index may be too low.]]
+  local length, copied = 20, 0
+  local term = elect(boot_with_log(3, length))
+  note("n2 may have acknowledged these writes. It now fails, and n3's log is empty")
+  local first = await_entry("n3", term, length)
+  local read = request("GET", "/kv/k")
+  sleep(0.05)
+
+  -- n3 responds in n1's term, but never confirms the no-op.
+  local function follow(message)
+    local previous, last = message.body.prevLogIndex, raft.covered(message.body)
+    if previous > copied then
+      reply(message, 200, { term = term, success = false, conflictIndex = copied + 1 })
+    elseif last <= length then
+      copied = math.max(copied, last)
+      confirm(message)
+    end
+  end
+  on({ path = APPEND, dest = "n3", body = { term = term } }, follow)
+  follow(first)
+
+  local response = receive(read, 2)
+  if matches(response, { status = 200 }) then
+    check(response.body.value == length, "The last write set k to %s, but a read returned %s.",
+      length, response.body.value)
+  end
 end)
 
 locking_rule("On real threads, each command is logged once, and applied in order.", function()

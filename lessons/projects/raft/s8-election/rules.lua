@@ -1,7 +1,11 @@
 -- squall runs n1, and plays its peers and clients.
 
+local Machine = include("s8", "machine.lua")
+
 local VOTE, APPEND = "/raft/request-vote", "/raft/append-entries"
 local peers = {}
+-- Set only in a rule that has called `boot_machine`.
+local machine
 
 local function boot(size)
   local members = "n1=" .. address()
@@ -12,8 +16,19 @@ local function boot(size)
   start { env = { NODE_ID = "n1", MEMBERS = members } }
 end
 
+-- Like `boot`, for a rule that needs power losses instead of scripted peers.
+local function boot_machine(size)
+  machine = Machine.boot(size)
+  return machine
+end
+
 local function fetch(method, path, body)
-  local status, response = call(method, path, body)
+  local status, response
+  if machine then
+    status, response = machine:call(method, path, body)
+  else
+    status, response = call(method, path, body)
+  end
   check(status == 200, "%s %s returned status %s.", method, path, status)
   return response
 end
@@ -40,7 +55,11 @@ local function await_election(after)
   for _, name in ipairs(peers) do
     local pattern = { dest = name, path = VOTE, body = { term = term } }
     -- Limit: A node without a leader must request votes within 2 s.
-    requests[name] = check(receive(pattern, 2), "n1 did not request %s's vote within 2 s.", name)
+    local message = receive(pattern, 2)
+    if not message and next(requests) then
+      hint "Does a candidate request the votes of all peers, without waiting for any response?"
+    end
+    requests[name] = check(message, "n1 did not request %s's vote within 2 s.", name)
     term = requests[name].body.term
   end
   return term, requests
@@ -81,7 +100,7 @@ end
 
 rule("Each election has a new random timeout, and counts only its own votes.", function()
   hint [[Does each election start with no votes but the node's own, and ignore responses from
-    earlier terms? Does a candidate that times out try again?]]
+    earlier terms? Does a candidate that times out try again, in the next term?]]
   boot(5)
   on({ path = APPEND }, function(message)
     highlight(message)
@@ -295,6 +314,47 @@ rule("A node without peers elects itself.", function()
   expect("/status", { state = "leader", leader = "n1" }, 1, "n1 did not win with its own vote.")
 end)
 
+rule("A node restarts as a follower, in the latest term that it has seen.", function()
+  hint "Is a later term saved even if it arrives in a response?"
+  boot(3)
+  local term, requests = await_election(0)
+  term = term + 10
+  reply(requests.n2, 200, { term = term, voteGranted = false })
+  expect("/status", { term = function(current) return current >= term end }, 0.2,
+    "n1 did not enter term %s, which was in n2's response.", term)
+  restart()
+  check(fetch("GET", "/status").term >= term, "n1 forgot term %s in a restart.", term)
+
+  hint "Does a node always start as a follower? A vote for itself does not mean that it has won."
+  await_election(term)
+  restart()
+  check(fetch("GET", "/status").state ~= "leader", "After a restart, n1 leads without any votes.")
+end)
+
+rule("The term and the vote survive a power loss.", function()
+  hint [[Is each new term written and synced before the node responds? A new or renamed file also
+    needs a sync of its directory.]]
+  boot_machine(3)
+  heartbeat("n2", 10)
+  machine:power_cycle()
+  check(fetch("GET", "/status").term >= 10, "n1 entered term 10, and forgot it in a power loss.")
+
+  hint "Is each vote written and synced before the node responds, even if its term is unchanged?"
+  heartbeat("n2", 20)
+  local has_voted = request_vote("n2", 20).voteGranted
+  machine:power_cycle()
+  check(not (has_voted and request_vote("n3", 20).voteGranted),
+    "n1 voted for n2 in term 20, lost power, and voted for n3 in the same term.")
+
+  hint "Is a candidate's vote for itself written and synced like any other?"
+  expect("/status", { state = "candidate" }, 2, "n1 did not start an election within 2 s.")
+  local term = fetch("GET", "/status").term
+  has_voted = not request_vote("n2", term).voteGranted
+  machine:power_cycle()
+  check(not (has_voted and request_vote("n3", term).voteGranted),
+    "n1 voted for itself in term %s, lost power, and voted for n3 in the same term.", term)
+end)
+
 -- Sends n1 competing requests for its vote in `term`, with a heartbeat and a read among them.
 local function vote_together(term)
   local requests, winner = {}, nil
@@ -337,4 +397,5 @@ end)
 return {
   APPEND = APPEND, peers = peers, boot = boot, fetch = fetch, expect = expect,
   request_vote = request_vote, await_election = await_election, grant = grant,
+  boot_machine = boot_machine,
 }

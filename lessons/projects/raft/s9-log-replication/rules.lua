@@ -4,12 +4,14 @@ local raft = include "s8"
 local APPEND, peers, boot = raft.APPEND, raft.peers, raft.boot
 local fetch, expect, grant = raft.fetch, raft.expect, raft.grant
 local request_vote, await_election = raft.request_vote, raft.await_election
+local boot_machine = raft.boot_machine
 
 -- Starting a server is expensive, and a log is unlikely to break these rules.
 exclude "Terms are compared as numbers."
-exclude "The term and the vote survive a restart."
 exclude "A node keeps trying, however long its peer is silent."
 exclude "A candidate needs three votes out of 5."
+-- The rule on power losses covers this one.
+exclude "The term and the vote survive a restart."
 
 -- Returns the entries `first` to `last`, which each set the key "k" to their index.
 local function entries(first, last, term)
@@ -107,19 +109,30 @@ rule("A confirmation counts only in the term of its request.", function()
   hint [[Does a new leader append a no-op, and treat nothing as confirmed, even if it has led
     before? Does it ignore responses to the requests of earlier terms?]]
   local term, late, sent = boot_with_log(5, 28), nil, nil
+  check_with_hint("Does a follower commit only up to leaderCommit?", commit_index() == 0,
+    "n1 committed entries although leaderCommit was 0.")
   for noop = 29, 4, -1 do
     term = elect(term)
+    if not late then
+      await_append("n5", term)
+      check_with_hint("Does a new leader keep its whole log? Any of its entries may be committed.",
+        fetch("GET", "/debug").logLength >= noop - 1, "n1 removed entries when it was elected.")
+    end
     confirm(await_entry(noop % 2 == 0 and "n3" or "n4", term, noop))
     local is_in_time = late and now() - sent < 0.485
     if late then confirm(late) end
     sleep(0.03)
-    check(commit_index() == 0, "n1 committed entry %s with two copies of five. It counted a "
+    local is_uncommitted = commit_index() == 0
+    check_with_hint("Does a commit need more than half of all nodes, and only confirmed copies?",
+      is_uncommitted or late, "n1 committed an entry that only it and one of four peers have.")
+    check(is_uncommitted, "n1 committed entry %s with two copies of five. It counted a "
       .. "confirmation from an earlier term, when its log was different.", noop)
     if is_in_time then return end
     -- Hold a new request, which has its whole timeout left, and shorten n1's log.
     reply(await_entry("n2", term, noop), 503)
     late, sent, term = await_entry("n2", term, noop), now(), term + 1
-    check(append("n5", term, { noop - 3, 10 }, entries(noop - 2, noop - 2, term)),
+    check_with_hint("Does a deposed leader follow its successor, and keep its matching entries?",
+      append("n5", term, { noop - 3, 10 }, entries(noop - 2, noop - 2, term)),
       "n1 rejected the leader of a later term.")
   end
 end)
@@ -323,6 +336,11 @@ rule("A new leader repairs a follower's log, and commits it only with its no-op.
     check(body.prevLogTerm == (previous == 0 and 0 or previous > length and term or 10),
       "prevLogTerm is not the term of entry %s.", previous)
     check(not from_scratch or covered(body) - previous <= 16, "A request has over 16 entries.")
+    for index = previous + 1, math.min(covered(body), length) do
+      local entry = body.entries[index - previous]
+      check_with_hint("Does the leader send each entry with the term in which it was created?",
+        entry.term == 10, "Entry %s has term 10, but n1 sent it with term %s.", index, entry.term)
+    end
     if previous > copied or not has_rejected_start then
       has_rejected_start = has_rejected_start or previous == 0
       reply(message, 200, { term = term, success = false, conflictIndex = math.max(1, previous) })
@@ -384,12 +402,72 @@ for _, size in ipairs { 4, 5 } do
     confirm(held)
     sleep(0.03)
     expect_commit(3, "n3 confirmed a request that was sent before entry 4 existed")
-    check(not receive(write, 0.03), "n1 responded to a write that has two copies of %s.", size)
+    check_with_hint("Does a write wait until the commit index has reached its own entry?",
+      not receive(write, 0.03), "n1 responded to a write that has two copies of %s.", size)
     confirm(await_entry("n3", term, 4))
     expect_commit(4, "n2 and n3 confirmed entry 4")
     check(matches(receive(write, 1), { status = 200 }), "n1 did not acknowledge a committed write.")
   end)
 end
+
+rule("Clients see only committed entries.", function()
+  hint "Does a read ignore the entries after the commit index? Another leader may replace them."
+  boot(3)
+  append("n2", 10, { 0, 0 }, entries(1, 2, 10), 1)
+  local status, body = call("GET", "/kv/k")
+  check(status ~= 200 or body.value ~= 2, "A read returned the value of the uncommitted entry 2.")
+
+  hint "Does a new leader append a no-op, and each write as one entry?"
+  append("n2", 20, { 2, 10 }, {}, 1) -- n1 may have started elections during a slow read.
+  local term = elect(20)
+  confirm(await_entry("n2", term, 3))
+  local write = request("POST", "/kv", { key = "k", value = "replaced" })
+  await_entry("n2", term, 4)
+  hint [[When the commit index reaches a write's index, is the entry there still that write's? A
+    later leader may have replaced it.]]
+  append("n3", term + 1, { 3, term }, entries(4, 4, term + 1), 4)
+  check(not matches(receive(write, 2), { status = 200 }),
+    "n1 acknowledged a write whose entry n3 had replaced.")
+end)
+
+rule("A follower's entries survive a power loss.", function()
+  hint [[Are entries synced with fsync before the follower confirms them? A new or renamed file also
+    needs a sync of its directory.]]
+  local machine = boot_machine(3)
+  check(append("n2", 10, { 0, 0 }, entries(1, 3, 10)), "n1 rejected the first entries.")
+  machine:power_cycle()
+  expect_length(3, "n1 confirmed three entries, but its log had another length after a power loss.")
+  check_with_hint("Does the commit index start at 0? The log may end with uncommitted entries.",
+    commit_index() == 0, "No entry was committed, but n1 restarted with a commit index above 0.")
+
+  hint "When entries are replaced, is that synced with fsync too before the follower responds?"
+  check(append("n3", 20, { 1, 10 }, entries(2, 2, 20)), "n1 rejected a request that matches.")
+  machine:power_cycle()
+  check(append("n3", 30, { 2, 20 }, {}), "n1 confirmed a new entry 2, and lost it in a power loss.")
+  expect_length(2, "An entry that n1 had removed was back after a power loss.")
+end)
+
+-- Waits until a node without peers has elected itself, and committed its no-op.
+local function await_first_commit()
+  expect("/debug", { commitIndex = function(index) return index > 0 end }, 3,
+    "n1 has no peers, but did not commit its no-op.")
+end
+
+rule("A leader's entries survive a power loss.", function()
+  hint "No response will ever arrive. When does a leader without peers advance its commit index?"
+  local machine = boot_machine(1)
+  await_first_commit()
+  fetch("POST", "/kv", { key = "k", value = "saved" })
+  machine:power_cycle()
+  await_first_commit()
+
+  hint "Does a leader without peers serve a read? It is a majority by itself."
+  local value = fetch("GET", "/kv/k").value
+  hint [[Does the leader sync an entry with fsync before it counts its own copy? After a restart, do
+    reads reflect all committed entries?]]
+  check(value == "saved", "n1 acknowledged a write, but a read after a power loss returned %s.",
+    value)
+end)
 
 -- Makes n1 the leader of peers that confirm everything. Returns a table that counts the log's
 -- entries for each value that a command sets.
@@ -443,5 +521,5 @@ return {
   APPEND = APPEND, boot = boot, expect = expect, entries = entries, append = append,
   confirm = confirm, boot_with_log = boot_with_log, elect = elect, await_entry = await_entry,
   expect_commit = expect_commit, lead_responsive_peers = lead_responsive_peers,
-  write_together = write_together,
+  write_together = write_together, covered = covered,
 }
