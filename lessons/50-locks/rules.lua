@@ -234,9 +234,8 @@ rule("Concurrent additions at one worker keep their tokens apart.", function()
   check(not save, "The worker sent a save with token 3, although only its load with token 1 ended.")
 end)
 
-rule("A worker whose saves get no response reports no outcome.", function()
-  hint [[Each of those saves may have arrived, or not. A worker that gives up must reply with
-    error 0, which leaves the outcome open.]]
+-- Requests an addition from a worker whose saves are all lost. Returns its response, if any.
+local function add_while_saves_are_lost(seconds)
   start { nodes = NODES, name = "n1" }
   local token = 0
   on({ dest = "locks", body = { type = "acquire" } }, function(message)
@@ -248,7 +247,20 @@ rule("A worker whose saves get no response reports no outcome.", function()
   end)
 
   note("every save is lost")
-  local response = receive(request("c1", { type = "add", element = 7 }), fast_forward() and 60 or 6)
+  return receive(request("c1", { type = "add", element = 7 }), seconds)
+end
+
+rule("A worker does not acknowledge an addition whose save got no response.", function()
+  hint [[A save that times out may never have arrived. Does the worker reply with add_ok only after
+    it has received save_ok?]]
+  check(not matches(add_while_saves_are_lost(6), { body = { type = "add_ok" } }),
+    "No save got a response, but the client got add_ok.")
+end, 1)
+
+rule("A worker whose saves get no response reports no outcome.", function()
+  hint [[Each of those saves may have arrived, or not. A worker that gives up must reply with
+    error 0, which leaves the outcome open.]]
+  local response = add_while_saves_are_lost(fast_forward() and 60 or 6)
   check(not response or UNKNOWN_OUTCOMES[response.body.code],
     "No save got a response, but the client got %s.", response and response.body)
 end)
