@@ -347,6 +347,37 @@ rule("Every acknowledged change survives repeated restarts.", function()
   end
 end)
 
+local START_SECONDS = 10
+
+rule("A change that a restarted server has revealed survives a power loss.", function()
+  hint [[A process may be killed between a write and its sync. Does the next one sync the file
+    before it reveals that record?]]
+  local cluster = new_cluster { "n1" }
+  local function start_server()
+    cluster:start("n1")
+    cluster:wait_for_port("n1")
+    local client = check(cluster:connect("client", "n1"), "The server refused a connection.")
+    client.wait_seconds = START_SECONDS
+    return client
+  end
+
+  local client = start_server()
+  expect(client, { "SET", "k", "old" }, OK)
+  cluster:stall_syncs("n1")
+  client:write(encode { "SET", "k", "new" })
+  local is_acknowledged = client:read(#OK, 0.2) == OK
+  cluster:kill("n1")
+
+  local revealed = ask(start_server(), { "GET", "k" })
+  cluster:lose_power("n1")
+  client = start_server()
+  if is_acknowledged then
+    hint "Does the server wait for the end of the sync before it replies?"
+    expect(client, { "GET", "k" }, bulk("new"))
+  end
+  expect(client, { "GET", "k" }, revealed)
+end)
+
 local function restart_after_appending(bytes)
   kill()
   note("squall appends " .. show_bytes(bytes) .. " to commands.log")

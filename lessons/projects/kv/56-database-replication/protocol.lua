@@ -3,12 +3,14 @@
 
 local settings = include "key-value-server"
 
--- These need values of 1 MiB, the format of commands.log, or hours with a running node.
+-- These need values of 1 MiB, the format of commands.log, hours with a running node, or a cluster
+-- of their own.
 exclude "Keys and values may contain any bytes, and be empty or large."
 exclude "A client that stalls in the middle of a command does not affect others."
 exclude "A client may disconnect at any time, and its incomplete command has no effect."
 exclude "A client that does not read its replies is paused, and others are not."
 exclude "Every acknowledged change survives repeated restarts."
+exclude "A change that a restarted server has revealed survives a power loss."
 exclude "Recovery keeps every complete record, and removes a torn one."
 exclude "On real threads, concurrent commands are atomic and logged in order."
 

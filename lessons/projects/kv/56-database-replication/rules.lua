@@ -231,6 +231,25 @@ rule("The cluster starts with the keys of a single server's commands.log.", func
   for _, node in ipairs(db.nodes) do db:verify_copy(node) end
 end)
 
+rule("A copy counts only once its sync has ended.", shared.slow_disks)
+rule("A late request does not undo later ones.", shared.late_requests)
+
+rule("The keys of commands.log survive a crash during the first start.", function()
+  hint [[Is commands.log kept until your own files are on disk with all of its keys? Does the next
+    start recognize an import that is incomplete?]]
+  local db = database.new { nodes = { "n1" } }
+  db.cluster:write_files("n1", { ["commands.log"] = resp.encode { "SET", "name", "Ada" } })
+  db:record("name", "Ada")
+
+  -- The node may never open its port, so the rule does not wait for that.
+  db.cluster:start("n1", { program = "server", env = db:environment("n1") })
+  db.cluster:stall_syncs("n1")
+  sleep(1)
+  db.cluster:kill("n1")
+  db:start()
+  db:verify("n1")
+end)
+
 rule("Malformed input still closes its connection, and no other.", protocol.malformed_input)
 
 rule("The data survives a restart of all nodes, and is saved for later stages.", function()

@@ -219,6 +219,119 @@ function shared.lost_replies()
   db:check_increment(increment, followers[2])
 end
 
+-- How long a rule waits for a reply that needs a stalled sync. It is below most election timeouts.
+local STALL_SECONDS = 0.3
+
+-- Reads a key that is written only once. Returns whether any of the nodes reveals that value, which
+-- must then stay.
+local function is_revealed(db, nodes, key, value)
+  for _, node in ipairs(nodes) do
+    for _, name in ipairs { "GET", "LOCALGET" } do
+      if db:call(node, { name, key }, STALL_SECONDS) == value then
+        db.values[key], db.possible[key] = value, {}
+        return true
+      end
+    end
+  end
+  return false
+end
+
+-- Restarts the cluster without its leader. `heir` must have the longest log of the others.
+local function promote(db, leader, heir)
+  note(("%s is lost for good, and %s is now first in PEERS"):format(leader, heir))
+  db.nodes = { heir, unpack(database.without(db.nodes, heir)) }
+  db:start(database.without(db.nodes, leader))
+end
+
+-- Sends a change that needs the disk of the leader or of a follower, whose sync never ends. After a
+-- power loss, that disk alone must supply the change, if any reply has revealed it.
+local function check_slow_disk(db, role, early_hint)
+  local leader, followers = db:leader()
+  local slow, other, absent = leader, followers[1], followers[2]
+  if role == "follower" then slow, other = other, slow end
+  local key, value = "slow-" .. role, "new"
+
+  -- Earlier syncs must end first, so that the slow node's disk has all that the absent one's has.
+  sleep(0.1)
+  db:kill(absent)
+  db.cluster:stall_syncs(slow)
+  local reply = db:try_set(leader, key, value, STALL_SECONDS)
+  local is_early = resp.is_final(reply) or is_revealed(db, { other, slow }, key, value)
+
+  -- The record is in the file but not on the disk, and no later change may cause a sync.
+  if not is_early then
+    db:kill(slow)
+    db:start(slow)
+    db:eventually(1, function() return is_revealed(db, { other }, key, value) end)
+  end
+
+  db:lose_power()
+  if role == "follower" then promote(db, leader, slow) else db:start(slow, absent) end
+  local command = { "GET", key }
+  reply = db:retry(slow, command)
+  hint(is_early and early_hint or [[A process may be killed between a write and its sync. Does the
+    next one sync the log that it has recovered, before those entries count toward a majority?]])
+  db:check_value(slow, command, reply)
+end
+
+-- Leaves the followers with a change that the leader has never synced, if it sends that early.
+local function check_lost_tail(db)
+  local leader = db:leader()
+  db.cluster:stall_syncs(leader)
+  db:try_set(leader, "unsynced", "1", STALL_SECONDS)
+  db:lose_power(leader)
+  db:start(leader)
+  db:set(leader, "later", "2")
+
+  hint [[The leader lost power during a sync. Can a follower have an entry that the leader has lost?
+    Send an entry only after its sync, or let the nodes detect that their logs differ.]]
+  db:verify(leader)
+  for _, node in ipairs(db.nodes) do db:verify_copy(node, nil, 5) end
+end
+
+function shared.slow_disks()
+  local recovery_hint = "Does the cluster serve again after a crash in the middle of a sync?"
+  hint(recovery_hint)
+  local db = database.launch(THREE_NODES)
+  check_slow_disk(db, "leader", [[The leader's sync had not ended when a reply revealed the change.
+    Does the leader count its own copy only after that sync?]])
+
+  hint(recovery_hint)
+  db:start()
+  db:wait_until_ready()
+  check_lost_tail(db)
+
+  hint(recovery_hint)
+  check_slow_disk(db, "follower", [[A follower's sync had not ended when a reply revealed the
+    change. Does a follower respond to the leader only after that sync?]])
+end
+
+local HOLD_SECONDS = 5
+
+function shared.late_requests()
+  hint "Do two of three nodes serve again after a restart without the former leader?"
+  local db = database.launch(THREE_NODES)
+  local leader, followers = db:leader()
+  db:kill(followers[2])
+
+  -- If the leader replaces a silent connection, later requests overtake the first.
+  db.cluster:hold(leader, followers[1], HOLD_SECONDS)
+  local arrival = now() + HOLD_SECONDS
+  for _, key in ipairs(database.keys(4)) do db:try_set(leader, key, "1", HOLD_SECONDS / 6) end
+
+  -- The leader must not repair whatever the late request does.
+  db.cluster:partition { leader }
+  sleep(math.max(arrival - now(), 0) + 0.2)
+  db:kill()
+  db.cluster:heal()
+  promote(db, leader, followers[1])
+  db:wait_until_serving()
+
+  hint [[A request on an old connection can arrive after later ones on a new connection. Does a
+    follower then keep the entries that it has acknowledged since?]]
+  db:verify(followers[1])
+end
+
 -- A slow machine must not fail a rule on real threads.
 shared.THREADED_SLACK = 20
 local THREADED_ROUNDS = 12

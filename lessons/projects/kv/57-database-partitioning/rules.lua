@@ -162,9 +162,11 @@ end)
 
 -- Writes through each side of a partition, and reads through the other.
 local function check_single_owner(db, key)
+  -- A node may first wait for the other side, if it takes that for the owner.
+  local seconds = fast_forward() and 2 or 0.5
   for _, nodes in ipairs { { "n2", "n1" }, { "n1", "n2" } } do
-    db:try_set(nodes[1], key, "written through " .. nodes[1], 0.5)
-    local reply = db:call(nodes[2], { "GET", key }, 0.5)
+    db:try_set(nodes[1], key, "written through " .. nodes[1], seconds)
+    local reply = db:call(nodes[2], { "GET", key }, seconds)
     if resp.is_final(reply) then db:check_value(nodes[2], { "GET", key }, reply) end
   end
 end
@@ -174,7 +176,8 @@ rule("A slot never has two owners, however long a move is cut off.", function()
   local db = database.launch(TWO_SHARDS)
   for _, plan in ipairs(shared.plan_interruptions(db, "n1", 4)) do
     hint [[A source that gets no response cannot tell whether the target has taken over. Does it
-      resume serving the slots after a timeout? Only the target can tell it the outcome.]]
+      still serve reads of the slots, or resume serving them after a timeout? Only the target can
+      tell it the outcome.]]
     shared.begin_move(db, "n1", plan)
     db.cluster:partition { "n1" }
     sleep(fast_forward() and 8 or 0.5)
@@ -302,6 +305,105 @@ rule("A command for another shard takes effect at most once.", function()
     db:wait_until_serving()
     db:await_increment(increment, 3)
     db:check_increment(increment, "n2")
+  end
+end)
+
+rule("A restarted shard does not act on the slots that it had at first.", function()
+  hint "Does a shard serve again once its members have restarted?"
+  local db = database.launch { shards = "a=n1,n2 b=n3", slots = HALVES }
+  local gone, gained = slots.key_in(0, 4095), slots.key_in(8192, 12287)
+  db:load("n3", { gone, gained }, 5)
+  db:move("n3", 0, 4095, "a", "b")
+  db:move("n3", 8192, 12287, "b", "a")
+  db:set("n3", gone, "newer")
+
+  -- The commands arrive before the leader can know which of its entries are committed.
+  local leader = db:leader("a")
+  db:kill(db.members.a)
+  db:start(leader)
+  local read, move = { "GET", gone }, { "MOVESLOTS", 8192, 12287, "a", "b" }
+  local reader, operator = db:client("reader", leader), db:client("operator", leader)
+  reader:send(read)
+  operator:send(move)
+  sleep(0.1)
+  db:start()
+
+  local reply = reader:await(3)
+  hint [[A read may wait while its shard applies a move. Is ownership checked after that wait, and
+    not only when the command arrives?]]
+  if resp.is_final(reply) then db:check_value(leader, read, reply) end
+
+  if not resp.same(operator:await(3), resp.OK) then return end
+  hint [[A restarted leader may not yet have applied its earlier moves. Does MOVESLOTS wait for that
+    before it decides that the source owns none of the range?]]
+  db:record_move(8192, 12287, "a", "b")
+  shared.verify_everywhere(db)
+end)
+
+rule("The reply to MOVESLOTS is true while its target is down.", function()
+  hint "Does a shard finish or undo a move by itself once the target has restarted?"
+  local db = database.launch(TWO_SHARDS)
+  local command = { "MOVESLOTS", 0, 4095, "a", "b" }
+  db:set("n1", slots.key_in(0, 4095), "1")
+  db:kill("n2")
+
+  local seconds, is_refused = fast_forward() and 12 or 1, true
+  for attempt = 1, 2 do
+    local reply = db:client("operator " .. attempt, "n1"):call(command, seconds)
+    highlight()
+    check_with_hint([[Does a repeated MOVESLOTS wait for the move that is in progress, or get
+      TRYAGAIN? It may succeed only once the target serves the slots.]],
+      not resp.same(reply, resp.OK), "MOVESLOTS succeeded while its target was down.")
+    is_refused = is_refused and resp.is_refused(reply)
+  end
+
+  db:start()
+  db:verify("n2", nil, 10)
+  if not is_refused then return end
+  hint [[Every MOVESLOTS got TRYAGAIN, so the slots must stay in the source. Is the outcome of a
+    move that has started reported as UNKNOWN?]]
+  sleep(1)
+  shared.verify_everywhere(db)
+end)
+
+rule("A second move does not displace one that is waiting.", function()
+  hint [[A shard got another MOVESLOTS while it waited for a target. Does it refuse that one, or
+    keep track of both, so that no slot is left without an owner?]]
+  local db = database.launch(TWO_SHARDS)
+  set_keys_at(db, "n1", { 0, 1000 })
+  db:kill("n2")
+  for index, first in ipairs { 0, 1000 } do
+    db:client("operator " .. index, "n1"):call({ "MOVESLOTS", first, first + 999, "a", "b" }, 0.2)
+  end
+
+  sleep(fast_forward() and 4 or 0)
+  db:start()
+  for _, node in ipairs(db.nodes) do db:verify(node, nil, 10) end
+end)
+
+-- This leaves time for two moves, even if each must first give up a silent connection.
+local HOLD_SECONDS = 10
+
+rule("A late step of a move does not bring back slots that have left again.", function()
+  hint "Does a move finish while all packets between the nodes take 50 ms?"
+  local db = database.launch(TWO_SHARDS)
+  for _, plan in ipairs(shared.plan_interruptions(db, "n1", 4)) do
+    hint "Does a move finish after the packets of its connection have been delayed for seconds?"
+    shared.begin_move(db, "n1", plan)
+    db.cluster:hold("n1", "n2", HOLD_SECONDS)
+    local arrival = now() + HOLD_SECONDS
+    db.cluster:heal()
+    db:move("n1", plan.first, plan.last, "a", "b", HOLD_SECONDS + 10)
+    db:move("n2", plan.first, plan.last, "b", "a", HOLD_SECONDS + 10)
+    db:set("n1", plan.keys[1], "newer", HOLD_SECONDS + 10)
+    db:set("n1", plan.keys[2], null, HOLD_SECONDS + 10)
+    if fast_forward() then sleep(math.max(arrival - now(), 0) + 0.5) end
+
+    -- The first MOVESLOTS may have begun late, so either shard may own the slots.
+    hint [[A request on an old connection can arrive after its slots have moved on. Does the target
+      recognize it even then, for example by a number?]]
+    for _, node in ipairs(db.nodes) do db:verify(node, plan.keys, 10) end
+    check_one_holder(db, plan.keys[1])
   end
 end)
 

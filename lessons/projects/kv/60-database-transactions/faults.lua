@@ -119,15 +119,14 @@ end)
 
 rule("Transfers stay atomic when shards lose power.", function()
   hint [[Are a shard's promise to commit, and the decision, in a replicated log before anyone relies
-    on them? Does a restarted shard finish its open transactions (requirements 3 and 5)?]]
+    on them? Is the decision kept until every shard has it? Does a restarted shard finish its open
+    transactions (requirements 3 and 5)?]]
   local db = database.launch(TWO_SHARDS)
   for _, victims in ipairs { { "n1" }, { "n2" }, { "n1", "n2" } } do
     local pairs = stagger(db, routes_through("n1"), function() db:lose_power(victims) end)
     db.cluster:heal()
     db:start()
     settle(db, "n2", pairs)
-    hint [[Transfers went wrong after a second power loss. Can each shard finish its open
-      transactions? Does a restarted node reuse the IDs of earlier ones (requirements 3 and 5)?]]
   end
 end)
 
@@ -141,8 +140,8 @@ rule("Transactions end although their coordinator stays down.", function()
   db.cluster:heal()
   settle(db, "n4", pairs)
 
-  hint [[A shard's leader has crashed. Does its successor know the open transactions, and end them
-    (requirement 5)?]]
+  hint [[A shard's leader has crashed. Does its successor know the open transactions, and end them?
+    Do both the reply and the release of the keys wait for a replicated decision (requirement 5)?]]
   db:start(gateway)
   db:wait_until_ready()
   local leader = db:leader("a")
@@ -174,8 +173,8 @@ end)
 
 rule("Transfers stay atomic when a shard is cut off for hours.", function()
   hint [[A shard that has promised to commit cannot give up after a timeout, because the other may
-    have committed. Is the decision kept until it has arrived? If the outcome is open, does the
-    client get UNKNOWN instead of TRYAGAIN (requirement 6)?]]
+    have committed. Is the decision kept until it has arrived, and applied only once? If the outcome
+    is open, does the client get UNKNOWN instead of TRYAGAIN (requirement 6)?]]
   local db = database.launch(TWO_SHARDS)
   local pairs = stagger(db, routes_through("n1"), function() db.cluster:partition({ "n1" }) end)
   history.poll(6)
@@ -186,6 +185,41 @@ rule("Transfers stay atomic when a shard is cut off for hours.", function()
 
   db.cluster:heal()
   settle(db, "n2", pairs)
+end)
+
+rule("An MGET that was paused does not show half of a transfer.", function()
+  hint [[While the node that runs an MGET is paused, a shard may release its keys. Does MGET confirm
+    that its earlier reads are still valid before it replies (requirement 4)?]]
+  local db = database.launch(THIRD_NODE)
+  local function start_read(_, pair)
+    pair:start(db:client("reader of " .. pair.from, "n3"), { "MGET", pair.from, pair.to })
+  end
+  local pairs = stagger(db, { { "n3", "a", "b" } }, function() db:pause("n3") end, start_read)
+  db.cluster:heal()
+  sleep(10)
+
+  for _, pair in ipairs(pairs) do intrude(db, pair, { "TRANSFER", pair.from, pair.to, 10 }) end
+  history.poll(0.3)
+  db:resume()
+  history.finish(3)
+end)
+
+rule("A restarted node's transactions are distinct from its earlier ones.", function()
+  hint [[A node began new transactions right after its restart, while earlier ones were still open.
+    Can it reuse their IDs, for example with a counter that starts again (requirement 3)?]]
+  local db, route = database.launch(THIRD_NODE), { "n3", "a", "b" }
+  local pairs = stagger(db, { route }, function() db:kill("n3") end)
+  db.cluster:heal()
+  db:start()
+
+  -- The earlier process has also run one transfer to measure its duration.
+  local later = {}
+  for index = 1, #pairs + 1 do later[index] = transfers.new_pair(db, route) end
+  for _, pair in ipairs(later) do
+    transfers.start(db, pair)
+    table.insert(pairs, pair)
+  end
+  settle(db, "n1", pairs)
 end)
 
 rule("Transfers stay atomic while their slots move.", function()

@@ -4,7 +4,10 @@
 -- is a history from history.lua with the fields `from`, `to` and `route`.
 --
 --   transfers.stagger(db, routes, interrupt)  slows the network, and starts the transfers. Calls
---                                             `interrupt` with the pairs, and returns them
+--                                             `interrupt` with the pairs, and returns them. A
+--                                             fourth argument replaces transfers.start
+--   transfers.new_pair(db, route)             sets the balances of a new pair
+--   transfers.start(db, pair)                 sends its transfer
 --   transfers.settle(db, node, pairs)         all keys are available within 10 s, and correct
 --   transfers.history                         history.lua
 
@@ -20,7 +23,7 @@ local LATE_HOPS, EARLY_HOPS = 2, 1
 local STEPS_MAX = 16
 local SETTLE_SECONDS, COMMAND_SECONDS = 10, 2
 
-local function new_pair(db, route)
+function transfers.new_pair(db, route)
   local node, from_shard, to_shard = unpack(route)
   local from, to = db:key_of(from_shard, "from"), db:key_of(to_shard, "to")
   db:expect_retried(node, { "SET", from, FROM_BALANCE }, resp.OK)
@@ -31,34 +34,35 @@ local function new_pair(db, route)
   return pair
 end
 
-local function start_transfer(db, pair)
+function transfers.start(db, pair)
   local client = db:client("owner of " .. pair.from, pair.route[1])
   pair:start(client, { "TRANSFER", pair.from, pair.to, AMOUNT })
 end
 
 -- Returns how many message delays the slowest route takes.
-local function measure_hops(db, routes)
+local function measure_hops(db, routes, start)
   local trials = {}
-  for index, route in ipairs(routes) do trials[index] = new_pair(db, route) end
+  for index, route in ipairs(routes) do trials[index] = transfers.new_pair(db, route) end
   db.cluster:delay(HOP_SECONDS)
 
   local began = now()
-  for _, pair in ipairs(trials) do start_transfer(db, pair) end
+  for _, pair in ipairs(trials) do start(db, pair) end
   history.finish(COMMAND_SECONDS + db.slack)
   db.cluster:heal()
   return math.ceil((now() - began) / HOP_SECONDS)
 end
 
-function transfers.stagger(db, routes, interrupt)
-  local hops = measure_hops(db, routes) + LATE_HOPS + EARLY_HOPS
+function transfers.stagger(db, routes, interrupt, start)
+  start = start or transfers.start
+  local hops = measure_hops(db, routes, start) + LATE_HOPS + EARLY_HOPS
   local steps, pairs = math.min(hops, STEPS_MAX), {}
   for _ = 1, steps do
-    for _, route in ipairs(routes) do table.insert(pairs, new_pair(db, route)) end
+    for _, route in ipairs(routes) do table.insert(pairs, transfers.new_pair(db, route)) end
   end
 
   db.cluster:delay(HOP_SECONDS)
   for step = 1, steps do
-    for index = 1, #routes do start_transfer(db, pairs[(step - 1) * #routes + index]) end
+    for index = 1, #routes do start(db, pairs[(step - 1) * #routes + index]) end
     if step < steps then history.poll(HOP_SECONDS * hops / steps) end
   end
   interrupt(pairs)

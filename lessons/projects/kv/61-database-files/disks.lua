@@ -33,6 +33,11 @@ rule("A download never returns corrupt bytes.", function()
     up, or a connection that ends before the announced length (requirement 6).]]
   fs:wait_until_serving("f1")
   fs:put("f1", "doomed", bytes(600 * KIB))
+  local unread = {}
+  for index = 1, 6 do
+    unread[index] = "unread" .. index
+    fs:put("f1", unread[index], bytes(20 * KIB))
+  end
   fs:corrupt(unpack(fs.servers))
   fs:wait_until_serving("f1")
   local request = fs:send("client", "f1", "GET", "doomed")
@@ -40,6 +45,11 @@ rule("A download never returns corrupt bytes.", function()
   if not storage.is_unknown(response) then
     fs:check_contents(request, response, { fs.files.doomed })
   end
+
+  hint [[The same bytes were uploaded again after their copies had been damaged. Does a server count
+    an existing copy without verifying it (requirements 4 and 6)?]]
+  for _, name in ipairs(unread) do fs:put("f1", name, fs.files[name]) end
+  fs:verify("f2", unread)
 end)
 
 rule("The chunks of a lost disk are copied again, without any request.", function()

@@ -24,6 +24,11 @@ rule("Files can be read and written while any one server is unavailable.", funct
   fs:start("f1")
   sleep(RECOVERY_SECONDS)
 
+  hint [[Does a restarted server store files again? If it uses ONCE, it needs a new client name, or
+    the database takes its commands for retries (requirement 4).]]
+  fs:put("f1", "after-restart", bytes(KIB))
+  fs:verify("f2", { "after-restart" })
+
   hint [[A server that is paused or cut off refuses nothing: it is just silent. Does each call to it
     have a timeout, after which you try another (requirement 4)?]]
   fs.cluster:pause("f2")
@@ -113,6 +118,41 @@ rule("A download returns one whole version, even during two uploads.", function(
   fs:verify("f2")
 end)
 
+local POWER_LOSS_HINT = "Do the file servers serve again after a power loss (requirement 4)?"
+
+rule("A new version appears only once two syncs of each chunk have ended.", function()
+  hint(POWER_LOSS_HINT)
+  local fs = storage.launch()
+  fs.is_degraded = true
+
+  -- f1 receives the upload, so one round stalls its own copy, and the other a remote one.
+  for _, slow in ipairs { "f2", "f1" } do
+    if slow == "f1" then
+      hint(POWER_LOSS_HINT)
+      fs:start("f1")
+      fs:wait_until_serving("f1")
+    end
+    local name, versions = "slow-" .. slow, { bytes(KIB), bytes(40 * KIB) }
+    fs:put("f1", name, versions[1])
+    fs.cluster:kill("f3")
+    fs.cluster:stall_syncs(slow)
+    local response = fs:send("client", "f1", "PUT", name, versions[2]):await(0.5)
+    fs.cluster:lose_power("f1", "f2")
+    fs:start(slow, "f3")
+
+    if storage.is_success(response) then
+      hint [[The upload was acknowledged before one server's sync had ended. Does a copy count only
+        after that sync, on the receiving server and on any other (requirement 4)?]]
+      versions = { versions[2] }
+    else
+      hint [[The power failed during an upload, and the file must have its old version or its new
+        one. Is the metadata written only once each chunk is on two disks (requirement 5)?]]
+    end
+    local request, download = fs:retry("f3", "GET", name)
+    fs:check_contents(request, download, versions)
+  end
+end)
+
 rule("An upload takes effect only once, even if the database's reply is lost.", function()
   hint [[A write of the metadata whose reply was lost may have succeeded, and been replaced since.
     If you repeat it, do you use ONCE (requirement 5)?]]
@@ -147,6 +187,7 @@ rule("The file servers outlast failures of the database.", function()
     TRYAGAIN (requirement 4)?]]
   local fs = storage.launch { nodes = { "n1", "n2", "n3" } }
   fs:put("f1", "kept", bytes(KIB))
+  fs:put("f1", "doomed", "1")
   fs.db:lose_power("n1")
   fs:verify_soon("f1")
   fs:wait_until_serving("f2")
@@ -156,6 +197,7 @@ rule("The file servers outlast failures of the database.", function()
   fs.db:kill()
   local download = fs:send("alice", "f1", "GET", "kept")
   local upload = fs:send("bob", "f2", "PUT", "unlisted", "1")
+  local deletion = fs:send("carol", "f3", "DELETE", "doomed")
   local response = download:await(15)
   if not storage.is_unknown(response) then
     fs:check_contents(download, response, { fs.files.kept })
@@ -163,8 +205,12 @@ rule("The file servers outlast failures of the database.", function()
   response = upload:await(0.1)
   highlight()
   check(not storage.is_success(response), "f2 acknowledged an upload while the database was down.")
+  response = deletion:await(0.1)
+  highlight()
+  check(not storage.is_success(response), "f3 acknowledged a deletion while the database was down.")
 
-  hint "Does a file server connect to the database again after it has restarted (requirement 4)?"
+  hint [[Does a file server connect to the database again after it has restarted? Does it read with
+    GET, since LOCALGET may be out of date (requirements 4 and 5)?]]
   fs.db:start("n1", "n3")
-  fs:verify_soon("f1")
+  fs:verify_soon("f1", { "kept" })
 end)
