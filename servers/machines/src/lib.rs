@@ -70,8 +70,9 @@ pub use self::protocol::{LaunchSpec, Status};
 pub use self::sdk_files::SdkChunk;
 pub use self::simulation::{
     Activity, ActivityKind, ChangeKind, ChangedFiles, CrashPoint, Environment, FileAction,
-    FileChange, FileOperation, Interception, Interceptor, NodeDisk, ShimCommand, ShimLauncher,
-    Simulation, SimulationConfig, Snapshots, Storm, StormLimit,
+    FileChange, FileOperation, Interception, Interceptor, JournalEntry, JournalEvent, NodeDisk,
+    ShimCommand, ShimLauncher, Simulation, SimulationConfig, Snapshots, Storm, StormLimit,
+    WorkCounts,
 };
 pub use self::source_lines::{SourceLine, UnsupportedRuntime};
 pub use squall_images::{ImageSources, docker_version};

@@ -36,6 +36,8 @@ pub struct Environment {
     /// Whether [`Simulation::take_activity`](super::Simulation::take_activity) returns the traffic
     /// without `reports_files`. Needs `records_activity`.
     pub reports_calls: bool,
+    /// Whether [`Simulation::take_journal`](super::Simulation::take_journal) has entries.
+    pub keeps_journal: bool,
     /// Whether the activity includes the application's lines. A run with snapshots has none.
     pub reads_lines: bool,
     /// The directory with the sources of compiled services that have no build context.
@@ -91,7 +93,7 @@ impl Environment {
         config.is_copy_on_write = true;
         config.start_time = self.start_time_ns;
         config.root = self.root.clone().unwrap_or_default().into_os_string().into_vec();
-        config.reports_files = self.reports_files;
+        config.reports_files = self.reports_files || self.keeps_journal && config.reports_disk;
         config.reports_effects =
             self.reads_lines && self.snapshots.is_none() && self.shims.is_none();
         config.logs_calls = self.call_log.as_ref().is_some_and(|(node, _)| *node == config.name);

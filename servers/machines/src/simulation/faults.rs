@@ -8,7 +8,7 @@ use squall_kernel::{DiskFailure, Frame, StallPoint};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::live::{Reply, Request};
-use super::{ActivityKind, Simulation, State};
+use super::{ActivityKind, JournalEvent, Simulation, State};
 use crate::{Damage, LAST_SYNC_TIME, PowerLoss, SYNC_WAIT, TEAR_WAIT, Writeback};
 
 /// A kind of change to a node's data, after which it can be killed.
@@ -154,6 +154,21 @@ impl Simulation {
         self.lose_power(node, None);
     }
 
+    /// Keeps every further sync of a node from completing, until the node is killed.
+    #[doc(hidden)]
+    pub fn stall_syncs(&self, node: usize) {
+        self.change(|state| state.apply(node, Frame::StallSyncs));
+    }
+
+    /// Holds back what `src` sends from now on, on the connections that it already has with `dest`,
+    /// until `duration` has passed. New connections are not affected, and so overtake those.
+    #[doc(hidden)]
+    pub fn hold_connections(&self, src: usize, dest: usize, duration: Duration) {
+        let mut state = self.state();
+        let until = state.now.saturating_add(duration.as_millis().try_into().unwrap_or(u64::MAX));
+        state.network.hold_all(src, dest, until);
+    }
+
     /// Makes `files` the whole, durable data of a node that is down. Their paths must be relative,
     /// and one that ends with a slash is a directory.
     #[doc(hidden)]
@@ -187,6 +202,7 @@ impl Simulation {
                 "{} loses {loss}",
                 state.machines[node].name
             )));
+            state.add_to_journal(node, JournalEvent::Loss(loss.clone()));
             state.record(node, ActivityKind::Discarded(loss));
         }
         had_writes

@@ -14,6 +14,7 @@ mod engine;
 mod environment;
 mod faults;
 mod interception;
+mod journal;
 mod live;
 mod locks;
 mod mirror;
@@ -62,6 +63,8 @@ use self::engine::Engine;
 pub use self::environment::Environment;
 pub use self::faults::{CrashPoint, FileOperation};
 pub use self::interception::{Interception, Interceptor};
+use self::journal::Journal;
+pub use self::journal::{JournalEntry, JournalEvent, WorkCounts};
 pub(crate) use self::live::LiveMachine;
 use self::live::{Reply, Request};
 use self::locks::Locks;
@@ -133,6 +136,7 @@ struct State {
     listeners: Vec<(SocketAddrV4, UnboundedSender<clients::Incoming>)>,
     /// Only a run that is saved or observed, or that has invariants or holds, has one.
     recorder: Option<Recorder>,
+    journal: Journal,
     interceptor: Option<Box<dyn Interceptor>>,
     /// The name of the client that connects next, in a replay for a story or the debugger.
     next_client: Option<String>,
@@ -290,6 +294,7 @@ impl Simulation {
             storms: StormDetector::default(),
             sdk_output: Vec::new(),
             recorder,
+            journal: Journal::default(),
             interceptor: None,
             listeners: Vec::new(),
             next_client: None,
@@ -561,6 +566,7 @@ impl State {
 
     fn handle_frame(&mut self, index: usize, frame: Frame) {
         self.record_frame(index, &frame);
+        self.add_frame_to_journal(index, &frame);
         self.count_message(index, &frame);
         let machine = &mut self.machines[index];
         match frame {

@@ -164,6 +164,14 @@ impl Network {
         }
     }
 
+    /// Like [`Self::hold`], for each open connection from `src` to `dest`.
+    pub(super) fn hold_all(&mut self, src: usize, dest: usize, time: u64) {
+        for route in self.routes.values_mut().filter(|route| (route.src, route.dest) == (src, dest))
+        {
+            route.last_arrival = route.last_arrival.max(time);
+        }
+    }
+
     /// Sends a segment from machine `src` to `end`. It leaves at `time`.
     pub(super) fn send(&mut self, time: u64, src: usize, end: u64, mut segment: Segment) {
         if let Segment::Connect { dest, .. } = &mut segment {
