@@ -17,8 +17,8 @@ stds.native = {
 }
 
 local common = {
-  "check", "check_with_hint", "exclude", "fail", "hint", "is_number", "long_rule", "matches",
-  "rule", "skip",
+  "check", "check_with_hint", "current_star", "exclude", "fail", "has_hint", "hint", "is_number",
+  "long_rule", "matches", "rule", "skip", "with_hint",
 }
 local prelude = {
   "call", "clear", "connect", "crash_during_recovery", "highlight", "kill", "note", "on", "receive",
@@ -34,11 +34,12 @@ local generators = {
   "lose_replies", "reordered", "retry_ages",
 }
 local sockets = { "show_bytes", "tcp_connect", "tcp_listen" }
-local cluster = { "load_data", "new_cluster", "record_step", "save_data" }
+local cluster = { "load_data", "new_cluster", "record_step", "routine", "save_data" }
 local gaps = { "fast_forward", "leave_out", "slack" }
 local copies = { "start_copy", "survey" }
 local threaded = {
-  "call_together", "check_safety", "locking_rule", "rounds_within", "threaded_rule",
+  "call_together", "check_safety", "hint_if_unsafe", "locking_rule", "rounds_within",
+  "threaded_rule",
 }
 stds.threaded = { read_globals = threaded }
 stds.cluster = { read_globals = cluster }
@@ -90,11 +91,11 @@ files["course/learn/src/rules/sockets.lua"] = {
   read_globals = { "host.record", "host.tcp_connect", "host.tcp_listen" },
 }
 files["course/learn/src/rules/cluster.lua"] = {
-  std = "+values+common+native+prelude+sockets",
+  std = "+values+common+native+prelude+sockets+gaps",
   globals = { "rules", unpack(cluster) },
   read_globals = {
     "host.forget_disk", "host.is_virtual", "host.load_data", "host.new_cluster", "host.record",
-    "host.save_data", "host.wrap_socket",
+    "host.position", "host.save_data", "host.summarize", "host.wrap_socket",
   },
 }
 files["course/learn/src/rules/gaps.lua"] = {
@@ -117,6 +118,7 @@ files["lessons/**/*.lua"] = {
 files["tests/shims/hooks"] = { std = "+common+native+prelude+gaps" }
 files["tests/shims/reuse"] = { std = "+common+native+prelude" }
 files["squall/tests/real/servers/cluster_rules"] = { std = "+common+native+cluster" }
+files["lessons/**/costs.lua"] = { globals = { "measure_costs" } }
 files["lessons/**/invariants.lua"] = { std = "lua51+values+common+monitor" }
 
 -- The peers acknowledge votes with `host.send`, because `reply` would record each as a step.

@@ -154,8 +154,8 @@ def score(squall: str, finding: Finding, kept: Path | None) -> Score:
             text=True,
             check=False,
         )
-        saved = "latest/recording.json" if finding.hash else "broken-rule.json"
-        recording = read_json(program / "store" / saved)
+        saved = program / "store/latest/recording.json"
+        recording = read_json(saved)
         run_hash = read_json(program / "store/latest/results.json").get("hash")
 
         if kept:
@@ -163,7 +163,7 @@ def score(squall: str, finding: Finding, kept: Path | None) -> Score:
             (kept / "report.txt").write_text(done.stdout + done.stderr)
             (kept / "recording.json").unlink(missing_ok=True)
             if recording:
-                shutil.copyfile(program / "store" / saved, kept / "recording.json")
+                shutil.copyfile(saved, kept / "recording.json")
 
     if done.returncode != BROKEN:
         return Score(problems=[f"not reproduced (exit code {done.returncode})"])

@@ -150,8 +150,7 @@ def share_libraries(mistake: Mistake, program: Path, libraries: Path) -> None:
 
 
 def score(report: str, program: Path, faulty_lines: dict[str, list[int]]) -> dict[str, Any]:
-    saved = [program / "store/broken-rule.json", program / "store/latest/recording.json"]
-    recording = next(filter(None, map(read_json, saved)), {})
+    recording = read_json(program / "store/latest/recording.json")
     story = cut_story(report)
     citations = [(found[1], int(found[2])) for found in map(CITATION.match, story) if found]
 

@@ -115,6 +115,23 @@ for (const [language, comment] of [
   });
 }
 
+test("a link has the code as it was edited after the check", async (t) => {
+  const tab = await openTab(t);
+  tab.setDefaultTimeout(300_000);
+  await tab.goto(new URL(`${LESSON}.html`, tab.url()).href);
+  await tab.waitForSelector(".cm-content");
+  await tab.click(".check-panel .primary");
+  await tab.waitForSelector('button:text-is("Ask for help")');
+
+  await tab.focus(".cm-content");
+  await tab.keyboard.press("ControlOrMeta+End");
+  await tab.keyboard.insertText("# my latest idea\n");
+  await tab.click('button:text-is("Ask for help")');
+  const link = new URL(await tab.inputValue("dialog input"));
+  const { files } = await decodeHelpRequest(link.hash.slice(1));
+  assert.match(files[0].text, /# my latest idea/);
+});
+
 test("a link to an unchanged starter repeats its failure, which skips the rules", async (t) => {
   const link = await askForHelp(t, "typescript", (text) => text);
   const visitor = await openTab(t);

@@ -69,7 +69,7 @@ fn run_command() -> ExitCode {
         Some(CliCommand::Demo(args)) => demo::run(&args),
         Some(CliCommand::Learn(args)) => squall_learn::run(&args),
         Some(CliCommand::New(args)) => squall_learn::new::run(&args),
-        Some(CliCommand::Replay(args)) => replay::run(&args),
+        Some(CliCommand::Replay(args)) => replay::run(&args, squall_learn::replay_rule),
         Some(CliCommand::Analyze(args)) => analyze::run(&args),
         Some(CliCommand::Merge(args)) => test::merge(&args),
         Some(CliCommand::Check(args)) => check::run(&args),

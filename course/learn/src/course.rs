@@ -122,6 +122,12 @@ pub(crate) struct LessonMetadata {
     /// The requests with which a project's last session checks the running containers.
     #[serde(default)]
     pub(crate) probe: Vec<Probe>,
+    /// The costs of the sample solution's commands, by language. A check then measures them.
+    #[serde(default)]
+    pub(crate) sample_costs: BTreeMap<String, crate::rules::Costs>,
+    /// The number of shards that `squall learn load` may use. With 0, there is no load test.
+    #[serde(default)]
+    pub(crate) load_shards: u8,
     /// A session's flags for `squall play`.
     #[serde(default)]
     pub(crate) play: String,

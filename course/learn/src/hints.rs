@@ -80,6 +80,10 @@ pub(crate) fn exception_hint(exception: &Exception) -> Option<&'static str> {
         "ModuleNotFoundError" => {
             "That module is not installed. Is it misspelled? The lesson needs no further packages."
         }
+        "AttributeError" if !exception.error.contains("'NoneType'") => {
+            "That line uses an attribute that its object does not have. Is it misspelled, or is it \
+             never set?"
+        }
         "TypeError" if exception.error.ends_with("is not JSON serializable") => {
             "JSON has no sets, bytes or objects of your own classes. Convert the value to a list, \
              a string or a dictionary first."

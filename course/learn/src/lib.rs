@@ -73,6 +73,7 @@ mod web;
 use std::env;
 use std::path::PathBuf;
 
+pub use self::check::replay_rule;
 pub use self::location::{find_project_starter, find_starter, is_in_course};
 #[doc(hidden)]
 pub use self::lose_power::lose_power;

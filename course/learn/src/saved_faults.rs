@@ -45,7 +45,10 @@ pub(crate) fn run(args: &SaveFaultsArgs) -> Result<u8, Failure> {
     }
     let path = place.dir.join(PLAN_FILE);
     SAVED_PLAN.check_fixed_name(&path)?;
-    let dir = runs::find(Path::new("store"), &args.run)?;
+    let dir = match args.run.as_str() {
+        "latest" => runs::find_latest_with_plan(Path::new("store"))?,
+        run => runs::find(Path::new("store"), run)?,
+    };
     if !dir.join("plan.json").is_file() {
         return Err(Failure::no_input(format!(
             "no saved run in {}: first break a node in this directory, or specify a run with --run",

@@ -1,5 +1,6 @@
 // The lower part of the workspace: Check, Play and Stop, the stars, and the results.
 
+/** @import { HelpRequest } from "./help-link.js" */
 /** @import { Context } from "./lesson.js" */
 /** @import { EngineEvent, Request, StarEvent } from "./protocol.js" */
 
@@ -42,6 +43,8 @@ export class CheckPanel {
   #report = null;
   /** The results of the latest check, or `null` before the first. @type {StarEvent[] | null} */
   #results = null;
+  /** The code of the latest check. @type {Omit<HelpRequest, "failure"> | null} */
+  #checked = null;
 
   /** @param {Context} context */
   constructor(context) {
@@ -71,7 +74,7 @@ export class CheckPanel {
 
     /** @type {Request} */
     const request = line ? { type: "command", lesson, line } : { type: "check", lesson };
-    const checked = this.#describeCheck(line);
+    this.#checked = this.#describeCheck(line);
     const { job, report } = await this.#run(request, "Checking…");
     if (!job) return;
 
@@ -94,9 +97,19 @@ export class CheckPanel {
 
     // Only the site has an address that somebody else can open.
     if (last && last.verdict !== "held" && this.#context.engine.storage) {
-      const ask = async () => (await import("./ask-for-help.js")).showHelpLink(checked, last);
-      report.actions.append(button("Ask for help", ask, "quiet"));
+      report.actions.append(button("Ask for help", () => this.#askForHelp(), "quiet"));
     }
+  }
+
+  /** A link has the latest code and that code's own failure, so an edit needs another check. */
+  async #askForHelp() {
+    const line = this.#checked?.line ?? undefined;
+    const isEdited = JSON.stringify(this.#describeCheck(line)) !== JSON.stringify(this.#checked);
+    if (isEdited) await this.check(line);
+
+    const last = this.#results?.at(-1);
+    if (!this.#checked || !last || last.verdict === "held") return;
+    (await import("./ask-for-help.js")).showHelpLink(this.#checked, last);
   }
 
   /** Copies the code, which the learner may edit during the check. @param {string} [line] */

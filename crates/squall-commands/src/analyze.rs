@@ -20,6 +20,7 @@ pub fn run(args: &AnalyzeArgs) -> Result<u8, Failure> {
         SavedRun::Command(location, plan) => {
             return crate::command::analyze(&location, *plan, args);
         }
+        SavedRun::Rule(..) => return Err(crate::broken_rule::no_plan_error(run)),
         SavedRun::Cluster(location) => location.path,
     };
     let plan = read_plan(&dir, run)?;

@@ -16,6 +16,7 @@
 pub mod cli;
 
 pub mod bench;
+pub mod broken_rule;
 pub mod check;
 pub mod debug;
 pub mod demo;

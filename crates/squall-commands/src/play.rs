@@ -168,11 +168,16 @@ fn reopen(args: &TestArgs, run: &str) -> Result<SourceFactory, Failure> {
             shell_quote(&word)
         )));
     }
-    let SavedRun::Cluster(location) = runs::load(&args.store, run)? else {
-        let run = shell_quote(run);
-        return Err(Failure::usage(format!(
-            "a run of --command has no nodes or faults to change; to see it, run: squall view {run}"
-        )));
+    let location = match runs::load(&args.store, run)? {
+        SavedRun::Cluster(location) => location,
+        SavedRun::Rule(..) => return Err(crate::broken_rule::no_plan_error(run)),
+        SavedRun::Command(..) => {
+            let run = shell_quote(run);
+            return Err(Failure::usage(format!(
+                "a run of --command has no nodes or faults to change; to see it, run: squall view \
+                 {run}"
+            )));
+        }
     };
     let (file, dir) = location.require_plan(run)?;
     let plan = replay::prepare_plan(args.bin.first().map(String::as_str), &file, dir.is_some())?;

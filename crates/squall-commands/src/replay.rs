@@ -30,6 +30,7 @@ use squall_workbench::{
     check_run, hunt, register_inputs, restore_secrets, run_with_trace,
 };
 
+use crate::broken_rule::RuleReplayer;
 use crate::cli::ReplayArgs;
 use crate::closing_line::closing_line;
 use crate::ending::{self, RunNaming};
@@ -49,13 +50,16 @@ use squall_terminal::stop;
 
 /// Replays a run and compares it with the original, by hash in virtual time and by verdict in real
 /// time.
-pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
+pub fn run(args: &ReplayArgs, replay_rule: RuleReplayer) -> Result<u8, Failure> {
     let junit = JunitReport::for_replay(args)?;
     let (plan_file, dir) = match runs::load(&args.store, &args.run)? {
         SavedRun::Command(..) if args.clock.is_some() => {
             return Err(Failure::usage("--clock applies only to the runs of a cluster file"));
         }
         SavedRun::Command(_, plan) => return platform::replay_command(&plan, args, junit),
+        SavedRun::Rule(_, rule) => {
+            return check_flags_for_rule(args).and_then(|()| replay_rule(&rule, args));
+        }
         SavedRun::Cluster(location) => location.require_plan(&args.run)?,
     };
     if args.exec.is_none() && (args.node.is_some() || args.step.is_some()) {
@@ -67,6 +71,29 @@ pub fn run(args: &ReplayArgs) -> Result<u8, Failure> {
         return platform::exec_in_servers(&plan, at, args.node.as_deref(), command);
     }
     replay_cluster(args, plan, &plan_file, dir.as_deref(), junit)
+}
+
+/// Refuses the flags that need a plan.
+fn check_flags_for_rule(args: &ReplayArgs) -> Result<(), Failure> {
+    let flags = [
+        ("--shrink", args.shrink),
+        ("--node", args.node.is_some()),
+        ("--step", args.step.is_some()),
+        ("--exec", args.exec.is_some()),
+        ("--bin", args.bin.is_some()),
+        ("--cluster", args.cluster.is_some()),
+        ("--clock", args.clock.is_some()),
+        ("--start-time", args.start_time.is_some()),
+        ("--log-syscalls", args.log_syscalls.is_some()),
+        ("--junit", args.junit.is_some()),
+    ];
+    match flags.into_iter().find(|(_, is_given)| *is_given) {
+        Some((flag, _)) => Err(Failure::usage(format!(
+            "{flag} needs a plan, but {} is a lesson's broken rule; try: squall debug",
+            args.run
+        ))),
+        None => Ok(()),
+    }
 }
 
 /// Replays all nodes of a plan. `dir` is the directory of its saved run, if it has one.

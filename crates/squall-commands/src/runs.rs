@@ -6,6 +6,7 @@ use std::time::SystemTime;
 
 use squall_terminal::exit::Failure;
 
+use crate::broken_rule::{RULE_FILE, SavedRule, TIMELINE_FILE};
 use crate::platform::CommandPlan;
 
 /// A directory with a plan and one of these files is that of a run.
@@ -27,6 +28,8 @@ pub(crate) enum SavedRun {
     Cluster(Location),
     /// It tests a `--command`.
     Command(Location, Box<CommandPlan>),
+    /// It is a lesson's broken rule.
+    Rule(Location, SavedRule),
 }
 
 /// The files of a saved run.
@@ -53,6 +56,9 @@ pub(crate) fn load(store: &str, run: &str) -> Result<SavedRun, Failure> {
     };
 
     let location = Location { path, plan_file, dir };
+    if let Some(rule) = SavedRule::read(&location.path)? {
+        return Ok(SavedRun::Rule(location, rule));
+    }
     Ok(match CommandPlan::read(&location.plan_file)? {
         Some(plan) => SavedRun::Command(location, Box::new(plan)),
         None => SavedRun::Cluster(location),
@@ -82,6 +88,16 @@ pub fn find(store: &Path, run: &str) -> Result<PathBuf, Failure> {
         _ if run == "latest" => Ok(latest_run(store)),
         _ => Ok(resolve_link_files(Path::new(run))),
     }
+}
+
+/// Returns `latest`, or the newest run with a plan if that is a lesson's broken rule.
+pub fn find_latest_with_plan(store: &Path) -> Result<PathBuf, Failure> {
+    let latest = find(store, "latest")?;
+    if !latest.join(RULE_FILE).is_file() {
+        return Ok(latest);
+    }
+    let newest = list_runs(store).into_iter().rfind(|run| run.path.join("plan.json").is_file());
+    Ok(newest.map_or(latest, |run| run.path))
 }
 
 /// Falls back to the newest run if the link is gone, as it may be after `squall clean`.
@@ -145,6 +161,7 @@ impl RunEntry {
         // Use the trace's modification time, since plans may be edited by hand.
         let modified = ["trace.jsonl", "sweep.jsonl", "bench.md", "output.log", "hunt-shard.json"]
             .into_iter()
+            .chain([TIMELINE_FILE])
             .find_map(|name| path.join(name).metadata().and_then(|data| data.modified()).ok());
         let name = run.file_name().into_string().ok()?;
         Some(Self { modified, name, workload: workload.file_name().into_string().ok()?, path })
@@ -153,7 +170,7 @@ impl RunEntry {
 
 fn nth_newest_run(store: &Path, n: u64) -> Result<PathBuf, Failure> {
     let mut runs = list_runs(store);
-    runs.retain(|run| run.path.join("plan.json").is_file());
+    runs.retain(|run| ["plan.json", RULE_FILE].iter().any(|name| run.path.join(name).is_file()));
     let at = usize::try_from(n).ok().and_then(|n| runs.len().checked_sub(n));
     let found = at.and_then(|at| runs.get(at));
     found.map(|run| run.path.clone()).ok_or_else(|| {

@@ -6,10 +6,10 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::cli::ViewArgs;
-use crate::platform;
 use crate::replay::{read_plan, visit_paths};
 use crate::runs::{self, Location, SavedRun};
 use crate::saved::LoadedRun;
+use crate::{broken_rule, platform};
 use squall_page::{Port, RunSource, SourceHandle, assets, serve};
 use squall_terminal::exit::Failure;
 use squall_terminal::files::{self, OutputKind};
@@ -37,7 +37,9 @@ pub fn load_source(dir: &Path) -> Result<Box<dyn RunSource>, Failure> {
 pub fn run(args: &ViewArgs) -> Result<u8, Failure> {
     let run = runs::load(&args.store, &args.run)?;
     if let Some(file) = &args.out {
-        let (SavedRun::Cluster(location) | SavedRun::Command(location, _)) = &run;
+        let (SavedRun::Cluster(location)
+        | SavedRun::Command(location, _)
+        | SavedRun::Rule(location, _)) = &run;
         PAGE.check(file, &input_files(location))?;
 
         // An older version has saved the secrets of its programs, which the page must not get.
@@ -48,6 +50,7 @@ pub fn run(args: &ViewArgs) -> Result<u8, Failure> {
 
     let dir = match run {
         SavedRun::Cluster(location) => location.path,
+        SavedRun::Rule(location, rule) => return broken_rule::view(&location.path, &rule, args),
         SavedRun::Command(location, plan) => return platform::view_command(&location, *plan, args),
     };
     if let Some(file) = &args.out {

@@ -65,7 +65,8 @@ pub use saved::manifest;
 #[doc(hidden)]
 pub use saved::secrets::{plan_without_secrets, register_inputs, restore_secrets};
 pub use saved::sequence::{
-    explain_run, explain_servers, mark_needed_messages, proof_of, write_event_sequence, write_steps,
+    explain_run, explain_servers, mark_needed_messages, proof_of, write_annotated_sequence,
+    write_event_sequence, write_steps,
 };
 pub use saved::store::{SavedRunDir, Store, StoreError, write_results};
 pub use search::minimize::{

@@ -88,7 +88,7 @@ impl Grader<'_> {
                 hint: self.rule_hint(at, violation).map(str::to_owned),
                 hint_key: Some(RULE_HINT_KEY.to_owned()),
                 exception: violation.exception.clone(),
-                steps: violation.transcript.clone().into_steps(),
+                steps: violation.steps(),
                 logs: Vec::from_iter(NodeLog::read("your program", violation.full_log.as_bytes())),
                 ..StarResult::default()
             },
@@ -122,10 +122,12 @@ impl Grader<'_> {
     }
 
     fn has_recorder(&self) -> bool {
-        self.program_path().is_ok_and(|main| {
-            shim::may_load_shim(&main)
-                || main.extension().is_some_and(|it| it == "py" || it == "ts" || it == "js")
-        })
+        // A service's rule can be repeated only on the shims, which all have recorders.
+        self.location.lesson.session.is_some()
+            || self.program_path().is_ok_and(|main| {
+                shim::may_load_shim(&main)
+                    || main.extension().is_some_and(|it| it == "py" || it == "ts" || it == "js")
+            })
     }
 
     fn describe_run(&self, at: Option<usize>, run: &DecidingRun) -> StarResult {

@@ -1,11 +1,12 @@
 //! `squall learn check`: awards stars to a program, explains the first failure and gives a hint.
 
+mod broken_rule;
+mod costs;
 mod events;
 mod last_failure;
 mod livelock;
 mod quick_tests;
 mod report;
-pub(crate) mod rule_story;
 mod skipped;
 mod stage_notes;
 mod star;
@@ -23,6 +24,7 @@ use squall_terminal::out::{Painter, print_stdout};
 use squall_terminal::stop;
 use squall_workbench::{RunVerdict, SharedLaunchers, shim};
 
+pub use self::broken_rule::replay_rule;
 pub(crate) use self::events::{CheckEvent, CheckListener, read_hash};
 pub(crate) use self::skipped::{Completion, SkippedTests, skipped_test_verdict};
 pub(crate) use self::star::parse_test_args;
@@ -50,6 +52,9 @@ pub(crate) fn run(args: &LessonArgs) -> Result<u8, Failure> {
     if facts.star.is_empty() {
         return questions::run_quiz(&place, &facts);
     }
+    // The current directory will change, and a saved rule names the program.
+    let bin = args.bin.as_deref().map(std::path::absolute).transpose()?;
+    let args = &LessonArgs { bin, ..args.clone() };
     let grader = Grader { location: &place, metadata: &facts, args, listener: None };
     let result = match args.containers {
         true => platform::check_containers(&grader),
@@ -80,7 +85,6 @@ impl Grader<'_> {
     /// discarded, because nodes that started later ran a different program.
     pub(crate) fn grade(&self, is_watched: bool) -> Result<u8, Failure> {
         let subject = self.prepare_subject()?;
-        fs::remove_file(rule_story::recording_path()).ok();
         if let Some(failure) = self.find_missing_program() {
             return self.report_start_failure((self.selected_stars().start, &[]), &failure);
         }
@@ -97,11 +101,7 @@ impl Grader<'_> {
         let is_outdated =
             || seen.is_some_and(|seen| seen != latest_modified_time(&self.location.dir));
         let mut quick = self.run_quick_tests(subject)?;
-        let mut stars = self.selected_stars();
-        if let Some((at, _)) = quick.failure.as_ref().filter(|_| !stop::is_requested()) {
-            self.report_postponed_stars(*at)?;
-            stars.start = *at;
-        }
+        let stars = self.find_remaining_stars(&quick)?;
 
         let (mut earned, mut missed) = (vec![None; self.metadata.star.len()], None);
         let mut is_storm_missed = false;
@@ -154,6 +154,9 @@ impl Grader<'_> {
                 (missed, is_storm_missed) = (Some((None, fault_run, None)), true);
                 break;
             }
+        }
+        if missed.is_none() {
+            self.report_costs(subject)?;
         }
         let missed = missed.map(|(at, run, rule)| {
             (run.judged.verdict, self.explain_with(at, &run, rule.as_ref()))
@@ -229,6 +232,11 @@ impl Grader<'_> {
         let first = &self.metadata.star[0];
         DecidingRun::from_plan(&first.test_args(&first.flags, self.metadata, program)?, &plan)
             .map(Some)
+    }
+
+    /// Builds the code, so that a saved run can be repeated with it.
+    pub(crate) fn build(&self) -> Result<(), Failure> {
+        self.prepare_subject().map(drop)
     }
 
     /// Builds a node, and returns its program followed by its arguments.

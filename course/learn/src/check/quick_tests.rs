@@ -5,6 +5,7 @@
 //! never awarded here.
 
 use std::io::{self, IsTerminal};
+use std::ops::Range;
 
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{Painter, print_stdout};
@@ -134,8 +135,21 @@ impl Grader<'_> {
         Ok(Progress::read(&self.location.course_dir)?.stars(self.location.lesson).into())
     }
 
+    /// Returns the indices of the stars to test, and reports those that a quick failure precedes.
+    pub(super) fn find_remaining_stars(
+        &self,
+        quick: &QuickResults,
+    ) -> Result<Range<usize>, Failure> {
+        let mut stars = self.selected_stars();
+        if let Some((at, _)) = quick.failure.as_ref().filter(|_| !stop::is_requested()) {
+            self.report_postponed_stars(*at)?;
+            stars.start = *at;
+        }
+        Ok(stars)
+    }
+
     /// Prints a row for each star before the one at index `at`, whose failure has ended the check.
-    pub(super) fn report_postponed_stars(&self, at: usize) -> Result<(), Failure> {
+    fn report_postponed_stars(&self, at: usize) -> Result<(), Failure> {
         let saved = self.count_saved_stars()?;
         let stars = self.metadata.star.iter().zip(1..).take(at).skip(self.selected_stars().start);
         for (star, number) in stars {

@@ -17,9 +17,7 @@ use squall_world::knobs::Engine;
 use super::livelock::write_related_rule;
 use super::stage_notes::format_next_stage;
 use super::summary::summarize;
-use super::{
-    CheckEvent, Completion, Grader, SkippedTests, StartFailure, rule_story, skipped_test_verdict,
-};
+use super::{CheckEvent, Completion, Grader, SkippedTests, StartFailure, skipped_test_verdict};
 use crate::course::sessions;
 use crate::debugging;
 use crate::exceptions::{Exception, find_first_exception};
@@ -33,6 +31,8 @@ use crate::status_line::StatusTicker;
 pub(super) const RULE_HINT_KEY: &str = "rule";
 const DEBUG_ROW: &str = "  debug      in the terminal:  squall debug\n";
 const VIEW_ROW: &str = "  view       in a browser:     squall view latest\n";
+const REPLAY_ROW: &str = "  replay     squall replay latest\n";
+const TIMELINE_ROW: &str = "  all steps  squall view latest\n";
 const BUSY_SIGN: &str = "busy machine";
 const PROVISIONAL_NOTE: &str = "✧ is a provisional star: some tests did not run, so a check with \
      all of them may still find a bug. The notes marked ! say what to change.";
@@ -179,6 +179,7 @@ impl Grader<'_> {
         run: Option<&DecidingRun>,
     ) -> Result<u8, Failure> {
         let hint = self.rule_hint(at, violation);
+        let saved = self.save_violation(at, violation)?;
         print_stdout(&if self.args.json {
             let line = json!({
                 "v": 1, "type": "star", "star": at + 1, "verdict": RunVerdict::Broken.as_str(),
@@ -191,12 +192,12 @@ impl Grader<'_> {
             format!("  {stars:<4} {title:<36} {}", RunVerdict::Broken.label(Painter::stdout()))
         })?;
         // JSON has no story, so it needs no recording.
-        let story = if self.args.json {
-            String::new()
+        let (story, can_debug) = if self.args.json {
+            (String::new(), false)
         } else {
             let title = String::from("Recording what happened");
             let _ticker = self.listener.is_none().then(|| StatusTicker::start(title));
-            rule_story::format(violation)
+            saved.format_story(violation)
         };
         let mut text = format_opening(violation.exception.as_ref()) + &story;
         write_rule(&violation.title, &violation.text, &mut text);
@@ -205,9 +206,19 @@ impl Grader<'_> {
             let why = summarize(&run.judged).unwrap_or_else(|| run.judged.verdict.as_str().into());
             let summary = format!("A run with clients failed too: {}", escape_for_display(&why));
             write_paragraph(2, &summary, &mut text);
-            text.push_str(VIEW_ROW);
+            let latest = run.dir().with_file_name("latest");
+            text.push_str(&VIEW_ROW.replace("latest", &latest.to_string_lossy()));
         }
-        if rule_story::recording_path().is_file() {
+        if violation.node_logs.iter().any(|(_, log)| !log.is_empty()) {
+            text.push_str(&format_logs_row(&saved.dir));
+        }
+        if violation.is_of_cluster {
+            text.push_str(TIMELINE_ROW);
+        }
+        if self.location.lesson.session.is_some() {
+            text.push_str(REPLAY_ROW);
+        }
+        if can_debug {
             text.push_str(DEBUG_ROW);
         }
         self.save_and_report_stars(
@@ -407,13 +418,10 @@ impl Grader<'_> {
         let hint = select_hint(self.metadata, at, missed).map(|(_, hint)| hint);
         write_conclusion(exception.as_ref(), hint, &mut text);
         if missed.plan.has_servers() {
-            // Without symbolic links, `latest` is a text file.
-            let latest = Path::new("store/latest");
-            let run = if latest.is_dir() { latest } else { missed.dir() };
-            text.push_str(&format!("  logs       {}/node-logs/\n", run.display()));
+            text.push_str(&format_logs_row(missed.dir()));
         }
         if missed.plan.has_servers() && missed.plan.clock == ClockKind::Virtual {
-            text.push_str("  replay     squall replay latest\n");
+            text.push_str(REPLAY_ROW);
         }
         // The rules of the second star also cover most mistakes that cost the first.
         if at == Some(0)
@@ -440,6 +448,14 @@ fn count_stars(earned: &[EarnedStar]) -> (u8, u8) {
 
 fn to_count(stars: usize) -> u8 {
     u8::try_from(stars).unwrap_or(u8::MAX)
+}
+
+/// Returns the row that leads to the output of the latest run, which is in `dir`.
+fn format_logs_row(dir: &Path) -> String {
+    // Without symbolic links, `latest` is a text file.
+    let latest = Path::new("store/latest");
+    let run = if latest.is_dir() { latest } else { dir };
+    format!("  logs       {}/node-logs/\n", run.display())
 }
 
 fn write_rule(title: &str, failure: &str, text: &mut String) {

@@ -215,12 +215,12 @@ pub struct PlayArgs {
     pub(crate) flags: Vec<String>,
 }
 
-#[derive(Debug, Args)]
+#[derive(Clone, Debug, Args)]
 pub(crate) struct LoadArgs {
     /// Lesson name [default: the lesson in the current directory].
     pub(crate) lesson: Option<String>,
-    /// Numbers of shards to compare, each from 1 to 3.
-    #[arg(long, value_name = "LIST", value_delimiter = ',', default_value = "1,2")]
+    /// Numbers of shards to compare, each from 1 to 3 [default: 1,2, or 1 before partitioning].
+    #[arg(long, value_name = "LIST", value_delimiter = ',')]
     #[arg(value_parser = clap::value_parser!(u8).range(1..=3))]
     pub(crate) shards: Vec<u8>,
     /// Numbers of clients to compare, from one for each node to 300.

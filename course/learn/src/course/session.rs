@@ -91,6 +91,11 @@ impl Session {
         self.files_under(self.directory).find(|(path, _)| *path == name).map(|(_, text)| text)
     }
 
+    /// Like [`Self::file`], but falls back to the other sessions of the project.
+    pub(crate) fn project_file(self, name: &str) -> Option<&'static str> {
+        self.file(name).or_else(|| self.project_sessions().find_map(|other| other.file(name)))
+    }
+
     /// Returns the files at the start of the session: the previous solution, and the new starter.
     pub(crate) fn starter_files(self, language: &str) -> FileTree {
         let mut tree = self.layer_files("common", language);

@@ -1,23 +1,22 @@
 //! The failure that the page's debugging view shows, and a fix's attempt at the same run.
 
-use std::fs;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use serde::Deserialize;
+use squall_commands::broken_rule::SavedRule;
 use squall_commands::debug::{DebugSession, can_debug};
 use squall_commands::test::DecidingRun;
-use squall_debugger::Recording;
 use squall_terminal::exit::Failure;
 use squall_workbench::RunVerdict;
 
-use crate::check::{rule_story, summarize};
+use crate::check::{Grader, summarize};
 use crate::exceptions::find_first_exception;
-use crate::rules::{RuleRun, RulesOutcome, record_rule};
+use crate::rules::{RulesOutcome, record_rule};
 
 #[derive(Debug)]
 pub(super) struct DebuggedFailure {
-    /// The directory of a run, or `None` for the lesson's broken rule.
-    pub(super) run: Option<PathBuf>,
+    dir: PathBuf,
+    /// `None` for a run with a plan.
+    rule: Option<SavedRule>,
     session: Option<DebugSession>,
 }
 
@@ -29,31 +28,37 @@ pub(super) enum RetryResult {
 }
 
 impl DebuggedFailure {
-    /// Returns the rule that the last check has found broken, or else `run` if it has failed.
-    pub(super) fn find(run: Option<PathBuf>) -> Option<Self> {
-        if rule_story::recording_path().is_file() {
-            return Some(Self { run: None, session: None });
-        }
-        Self::from_run(run?)
+    /// Returns `None` unless the run in `dir` has failed, and can be recorded.
+    pub(super) fn from_dir(dir: &Path) -> Option<Self> {
+        let rule = SavedRule::read(dir).ok()?;
+        let is_debuggable =
+            rule.as_ref().map_or_else(|| can_debug(dir), |rule| rule.origin.is_some());
+        let dir = dir.canonicalize().ok()?;
+        is_debuggable.then_some(Self { dir, rule, session: None })
     }
 
-    fn from_run(dir: PathBuf) -> Option<Self> {
-        can_debug(&dir).then_some(Self { run: Some(dir), session: None })
+    /// Returns the directory of the run, unless it is a rule's, which the other panels cannot show.
+    pub(super) fn viewable_dir(&self) -> Option<PathBuf> {
+        self.rule.is_none().then(|| self.dir.clone())
     }
 
     pub(super) fn ask(&mut self, question: &str) -> Result<String, Failure> {
-        let session = match (self.session.take(), &self.run) {
+        let session = match (self.session.take(), &self.rule) {
             (Some(session), _) => session,
-            (None, Some(dir)) => DebugSession::open_run(dir)?,
-            (None, None) => DebugSession::open_rule(&rule_story::recording_path(), record_rule)?,
+            (None, Some(rule)) => DebugSession::open_rule(&self.dir, rule, record_rule)?,
+            (None, None) => DebugSession::open_run(&self.dir)?,
         };
         self.session.insert(session).ask(question)
     }
 
-    /// Runs the same plan or rule. The caller has built the program.
-    pub(super) fn retry(&self) -> Result<RetryResult, Failure> {
-        let Some(dir) = &self.run else { return retry_rule() };
-        let run = DecidingRun::replay(dir)?;
+    /// Builds the program, and runs the same plan or rule.
+    pub(super) fn retry(&self, grader: &Grader<'_>) -> Result<RetryResult, Failure> {
+        if let Some(rule) = &self.rule {
+            return retry_rule(rule, grader);
+        }
+
+        grader.build()?;
+        let run = DecidingRun::replay(&self.dir)?;
         if run.judged.verdict == RunVerdict::Held {
             return Ok(RetryResult::Passed);
         }
@@ -64,17 +69,13 @@ impl DebuggedFailure {
             why.unwrap_or_else(|| format!("The verdict is now: {}.", run.judged.verdict.as_str()));
         // A run that a syntax error has cut short must not replace the one that shows the bug.
         let has_started = !run.judged.history.events.is_empty();
-        let failure = Self::from_run(run.dir().canonicalize()?).filter(|_| has_started);
+        let failure = Self::from_dir(run.dir()).filter(|_| has_started);
         Ok(RetryResult::Failed(why, failure.map(Box::new)))
     }
 }
 
-fn retry_rule() -> Result<RetryResult, Failure> {
-    let missing = || Failure::no_input("the failure is no longer saved; check again");
-    let bytes = fs::read(rule_story::recording_path()).map_err(|_| missing())?;
-    let origin = Recording::parse(&bytes).map_err(|_| missing())?.origin;
-
-    Ok(match RuleRun::deserialize(origin).map_err(|_| missing())?.check()? {
+fn retry_rule(rule: &SavedRule, grader: &Grader<'_>) -> Result<RetryResult, Failure> {
+    Ok(match grader.check_saved_rule(rule)? {
         RulesOutcome::Held { skipped, .. } => match skipped.first() {
             Some(rule) => {
                 RetryResult::Failed(format!("The rule could not run. {}", rule.why), None)
@@ -85,8 +86,9 @@ fn retry_rule() -> Result<RetryResult, Failure> {
             RetryResult::Failed(format!("The rule did not pass, but {why}."), None)
         }
         RulesOutcome::Broken(violation) => {
-            let failure =
-                rule_story::record(&violation).ok().and_then(|_| DebuggedFailure::find(None));
+            let saved = grader.save_violation(rule.star - 1, &violation)?;
+            let is_recorded = !violation.is_at_start && saved.record(&violation).is_ok();
+            let failure = DebuggedFailure::from_dir(&saved.dir).filter(|_| is_recorded);
             RetryResult::Failed(violation.summary(), failure.map(Box::new))
         }
     })

@@ -22,7 +22,7 @@ use squall_terminal::out::print_stdout;
 use self::command::{Command, LearnCommand, play_words};
 pub(crate) use self::command::{LessonCommand, play_modes};
 use self::debugging::{DebuggedFailure, RetryResult};
-use crate::check::{CheckEvent, Grader, read_hash, rule_story};
+use crate::check::{CheckEvent, Grader, read_hash, replay_rule};
 use crate::cli::{LessonArgs, StartArgs};
 use crate::course::Lesson;
 use crate::figures::{Controls, Figure, FigureRun};
@@ -110,22 +110,19 @@ impl Engine {
                 })?;
             }
             Request::Check { lesson } => {
-                done.exit = check(&self.enter(&lesson)?, &LessonArgs::default())?;
-                self.saved_run = latest_run();
-                self.failure = DebuggedFailure::find(self.saved_run.clone());
-                done.can_debug = self.failure.is_some();
+                let place = self.enter(&lesson)?;
+                let before = latest_run();
+                done.exit = check(&place, &LessonArgs::default())?;
+                done.can_debug = self.find_failure(before.as_deref());
             }
             Request::Quiz { lesson, answers } => complete_quiz(&self.locate(&lesson)?, &answers)?,
             Request::Command { lesson, line } => {
                 let place = self.enter(&lesson)?;
-                let before = latest_run();
-                fs::remove_file(rule_story::recording_path()).ok();
+                let (before, viewable_before) = (latest_run(), latest_viewable_run());
                 done.exit = self.run_command(&place, &line)?;
-                self.saved_run = latest_run();
-                let saved = self.saved_run.as_deref().filter(|_| self.saved_run != before);
+                done.can_debug = self.find_failure(before.as_deref());
+                let saved = self.saved_run.as_deref().filter(|_| self.saved_run != viewable_before);
                 done.hash = saved.and_then(read_hash);
-                self.failure = DebuggedFailure::find(saved.map(Path::to_owned));
-                done.can_debug = self.failure.is_some();
             }
             Request::Play { lesson, mode } => {
                 let place = self.enter(&lesson)?;
@@ -134,7 +131,8 @@ impl Engine {
             Request::View { lesson } => {
                 self.enter(&lesson)?;
                 let missing = || Failure::no_input("the run is no longer saved; run it again");
-                let run = self.saved_run.clone().or_else(latest_run).ok_or_else(missing)?;
+                let run =
+                    self.saved_run.clone().or_else(latest_viewable_run).ok_or_else(missing)?;
                 self.source = Some(view::load_source(&run)?);
             }
             Request::Debug { question } => {
@@ -159,17 +157,28 @@ impl Engine {
 
     /// Runs the learner's current code on the last failure.
     fn retry(&mut self, lesson: &str) -> Result<Done, Failure> {
-        prepare_node(&self.enter(lesson)?)?;
-        let RetryResult::Failed(text, failure) = self.failure()?.retry()? else {
+        let place = self.enter(lesson)?;
+        let failure = &*self.failure()?;
+        let result = with_quiet_grader(&place, |grader| failure.retry(grader))?;
+        let RetryResult::Failed(text, failure) = result else {
             return Ok(Done::default());
         };
 
         let can_debug = failure.is_some();
         if let Some(failure) = failure {
-            self.saved_run = failure.run.clone().or(self.saved_run.take());
+            self.saved_run = failure.viewable_dir().or(self.saved_run.take());
             self.failure = Some(*failure);
         }
         Ok(Done { exit: 1, can_debug, text, ..Done::default() })
+    }
+
+    /// Notes the runs that a request has saved after `before`. Returns whether the last one is a
+    /// failure that can be debugged.
+    fn find_failure(&mut self, before: Option<&Path>) -> bool {
+        self.saved_run = latest_viewable_run();
+        let saved = latest_run().filter(|dir| Some(dir.as_path()) != before);
+        self.failure = saved.and_then(|dir| DebuggedFailure::from_dir(&dir));
+        self.failure.is_some()
     }
 
     fn failure(&mut self) -> Result<&mut DebuggedFailure, Failure> {
@@ -211,7 +220,7 @@ impl Engine {
             }
             Command::Hunt(args) => hunt::run(&args),
             Command::Demo(args) => demo::run(&args),
-            Command::Replay(args) => replay::run(&args),
+            Command::Replay(args) => replay::run(&args, replay_rule),
             Command::Simulate(Verb::Play(args)) => self.play(*args, &command.script).map(|()| 0),
             Command::Learn(LearnCommand::Check(args)) => check(place, &args),
             Command::Learn(LearnCommand::Play) => self.play_own_program(place, None).map(|()| 0),
@@ -253,14 +262,21 @@ fn check(place: &LessonLocation, args: &LessonArgs) -> Result<u8, Failure> {
 }
 
 fn prepare_node(place: &LessonLocation) -> Result<Vec<String>, Failure> {
-    let without_heading = LessonArgs { json: true, ..LessonArgs::default() };
-    with_grader(place, &without_heading, |grader| grader.prepare_node())
+    with_quiet_grader(place, |grader| grader.prepare_node())
+}
+
+/// Like [`with_grader`], but prints no heading.
+fn with_quiet_grader<T>(
+    place: &LessonLocation,
+    work: impl FnOnce(&Grader<'_>) -> Result<T, Failure>,
+) -> Result<T, Failure> {
+    with_grader(place, &LessonArgs { json: true, ..LessonArgs::default() }, work)
 }
 
 fn with_grader<T>(
     location: &LessonLocation,
     args: &LessonArgs,
-    work: fn(&Grader<'_>) -> Result<T, Failure>,
+    work: impl FnOnce(&Grader<'_>) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     if !location.lesson.has_exercise() {
         return Err(Failure::usage("this lesson has questions instead of a program"));
@@ -287,6 +303,11 @@ fn complete_quiz(place: &LessonLocation, answers: &[String]) -> Result<(), Failu
 /// Returns the directory of the run that was saved last in the current directory.
 fn latest_run() -> Option<PathBuf> {
     runs::find(Path::new("store"), "latest").ok()?.canonicalize().ok()
+}
+
+/// Like [`latest_run`], but skips broken rules.
+fn latest_viewable_run() -> Option<PathBuf> {
+    runs::find_latest_with_plan(Path::new("store")).ok()?.canonicalize().ok()
 }
 
 impl fmt::Debug for Engine {

@@ -326,7 +326,7 @@ impl Service {
         let missing = || Failure::data(format!("session {label} has no {template}"));
         // A lesson reports exceptions in its own terms.
         let mut text = format!("{GENERATED_HEADER}\nfail_on_errors = false\n{settings}");
-        let mut rest = self.session.file(template).ok_or_else(missing)?;
+        let mut rest = self.session.project_file(template).ok_or_else(missing)?;
         while let Some((before, after)) = rest.split_once("<<")
             && let Some((program, after)) = after.split_once(">>")
         {

@@ -12,6 +12,13 @@ function record_step(parties, text)
   host.record(parties, text)
 end
 
+function routine(summary, body)
+  local position = host.position()
+  local result = body()
+  host.summarize(position, summary)
+  return result
+end
+
 function new_cluster(names)
   local machines = host.new_cluster(names)
   return setmetatable({ names = names, machines = machines, options = {} }, Cluster)
@@ -56,6 +63,24 @@ Cluster.kill = change("kill", "is killed", "are killed")
 Cluster.lose_power = change("power", "loses power", "lose power")
 Cluster.pause = change("pause", "is paused", "are paused")
 Cluster.resume = change("resume", "resumes", "resume")
+
+local stall = change("stall", "can no longer finish a sync", "can no longer finish a sync")
+
+function Cluster:stall_syncs(...)
+  if fast_forward() then stall(self, ...) end
+end
+
+function Cluster:hold(src, dest, seconds, is_quiet)
+  if not fast_forward() then return end
+  if not is_quiet then
+    note(("%s's open connections to %s deliver nothing for %g s"):format(src, dest, seconds))
+  end
+  self.machines:hold(src, dest, seconds)
+end
+
+function Cluster:count_work()
+  return self.machines:count_work()
+end
 
 local function other_nodes(cluster, names)
   local is_listed, others = {}, {}

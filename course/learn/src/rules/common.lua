@@ -24,7 +24,25 @@ function exclude(title)
 end
 
 function hint(text)
+  rules.current.unsafe_hint = nil
   rules.current.hint = text:gsub("%s+", " "):match("^ ?(.-) ?$")
+end
+
+function has_hint()
+  return rules.current.hint ~= nil
+end
+
+-- Runs `body` with another hint, and then returns to the current one.
+function with_hint(text, body)
+  local current = rules.current
+  local usual, unsafe = current.hint, current.unsafe_hint
+  hint(text)
+  body()
+  current.hint, current.unsafe_hint = usual, unsafe
+end
+
+function current_star()
+  return rules.current.star
 end
 
 function fail(text, ...)

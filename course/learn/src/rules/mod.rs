@@ -5,6 +5,7 @@
 //! program fail, so a rule counts as broken only if it fails several times in a row, on a machine
 //! that is not busy.
 
+mod costs;
 mod host;
 mod invariants;
 mod malformed;
@@ -16,8 +17,10 @@ mod single_thread;
 #[cfg(not(target_family = "wasm"))]
 pub(crate) mod sockets;
 mod threaded;
+mod timeline;
 mod transcript;
 mod values;
+mod violation;
 
 use std::cell::RefCell;
 use std::ops::Range;
@@ -26,14 +29,13 @@ use std::rc::Rc;
 use std::sync::{Arc, OnceLock};
 
 use mlua::{BString, Function, Lua, Table, Value};
-use squall_debugger::RecordingError;
 use squall_history::observations::ObservationLog;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::{Painter, escape_for_display};
 use squall_terminal::{stop, threads};
 use squall_workbench::{Job, SharedLaunchers, WorkerPool};
 use squall_world::{ClockKind, Plan, ProcessPool, StandaloneError};
 
+pub(crate) use self::costs::{Cost, Costs, measure_costs};
 use self::host::{Cancellation, ProgramHost, ScriptNeeds};
 pub(crate) use self::host::{ServiceHarness, SharedHost};
 pub use self::invariants::create_monitor;
@@ -41,7 +43,8 @@ pub(crate) use self::invariants::{invariants_flag, invariants_name, take_skipped
 pub(crate) use self::recording::RuleRun;
 pub use self::recording::record_rule;
 pub(crate) use self::transcript::Step as ScriptedStep;
-use self::transcript::Transcript;
+use self::violation::Evidence;
+pub(crate) use self::violation::Violation;
 use crate::exceptions::{Exception, parse_first_exception};
 use crate::platform;
 use crate::project::Engine;
@@ -62,8 +65,6 @@ const PRELUDE: [(&str, &str); 7] = [
 const REAL_TIME_ATTEMPTS: usize = 3;
 /// The number of rules that run at once in real time, where they mostly wait.
 const REAL_TIME_THREADS: usize = 3;
-/// Maximum number of lines that are shown of the program's log.
-const LOG_LINES_MAX: usize = 6;
 const LATE_WRITE_HINT: &str = "Your node crashed after it had sent a message, but before it had \
     finished saving. If that message depends on the saved data, save first.";
 const START_HINT: &str = "Does your program listen on the port in PORT, and keep running?";
@@ -102,29 +103,6 @@ pub(crate) struct Rules<'a> {
 struct Counts {
     short: usize,
     all: usize,
-}
-
-/// A rule that the program breaks.
-#[derive(Clone, Debug)]
-pub(crate) struct Violation {
-    pub(crate) title: String,
-    /// The number of the star's earlier rules with this title.
-    variant: usize,
-    pub(crate) text: String,
-    pub(crate) hint: Option<String>,
-    /// The first exception that the program logged.
-    pub(crate) exception: Option<Exception>,
-    pub(crate) transcript: Transcript,
-    /// The way to repeat it exactly, or the reason why there is none.
-    pub(crate) run: Box<Result<RuleRun, RecordingError>>,
-    /// The program's complete log.
-    pub(crate) full_log: String,
-    /// The end of the program's log, if the program itself failed or raised an exception.
-    log: Vec<String>,
-    /// Whether a service never opened its port.
-    pub(crate) is_at_start: bool,
-    /// Whether a lack of time may be the cause, as when the program fails without an exception.
-    may_be_stall: bool,
 }
 
 /// A rule or an invariant that did not run, or not in full.
@@ -427,7 +405,7 @@ impl<'a> Rules<'a> {
     ) -> mlua::Result<Option<AttemptOutcome>> {
         let (lua, host, rules) = self.load(subject, pool)?;
         host.borrow_mut().cancellation = cancellation.clone();
-        let mut outcome = self.run_rule(&lua, &host, &rules[index], subject)?;
+        let mut outcome = self.run_rule(&lua, &host, &rules[index])?;
         if let Some(AttemptOutcome::Failed(violation)) = &mut outcome {
             let titles = rules[..index].iter().filter_map(|rule| rule.get::<String>("title").ok());
             violation.variant = titles.filter(|title| *title == violation.title).count();
@@ -440,7 +418,6 @@ impl<'a> Rules<'a> {
         lua: &Lua,
         host: &SharedHost,
         rule: &Table,
-        subject: &TestedProgram,
     ) -> mlua::Result<Option<AttemptOutcome>> {
         let definitions: Table = lua.globals().get("rules")?;
         definitions.set("current", rule)?;
@@ -462,7 +439,7 @@ impl<'a> Rules<'a> {
         }
 
         // If a copy of the node has ended the rule, its error and its log explain the failure.
-        let transcript = host.borrow().transcript.clone();
+        let evidence = Evidence::take(&mut host.borrow_mut());
         let failed_copy = host.borrow().failed_copy().filter(|_| !error.is_table());
         let host = failed_copy.as_ref().unwrap_or(host).borrow();
         let field = |name: &str| Some(error.as_table()?.get::<BString>(name).ok()?.to_string());
@@ -501,26 +478,9 @@ impl<'a> Rules<'a> {
             }
         };
 
-        let full_log = choose_log(&host);
-        let has_trace =
-            ["Traceback", "Error", "panic"].iter().any(|marker| full_log.contains(marker));
-        let exception = parse_first_exception(&full_log);
-        let lines = full_log.lines().rev().take(LOG_LINES_MAX).map(str::to_owned);
-        let mut log: Vec<_> = lines.filter(|_| has_trace || host.error.is_some()).collect();
-        log.reverse();
-        Ok(Some(AttemptOutcome::Failed(Violation {
-            title,
-            variant: 0,
-            text,
-            hint: choose_hint(&host, hint),
-            exception,
-            transcript,
-            run: Box::new(Err(RecordingError::RealTime)),
-            full_log,
-            log,
-            is_at_start: host.is_starting,
-            may_be_stall: host.error.is_some() && !has_trace && !subject.is_simulated_service(),
-        })))
+        let hint = choose_hint(&host, hint);
+        let violation = Violation::new(title, text, hint, &host, evidence);
+        Ok(Some(AttemptOutcome::Failed(violation)))
     }
 }
 
@@ -539,15 +499,6 @@ fn choose_hint(host: &ProgramHost, own: Option<String>) -> Option<String> {
 
     // A late write may be harmless, so it does not replace the rule's own hint.
     Some(own.map_or(LATE_WRITE_HINT.into(), |own| format!("{LATE_WRITE_HINT} {own}")))
-}
-
-/// Returns the log that best explains a failure. A copy survives most exceptions, which then appear
-/// only in its own log.
-fn choose_log(host: &ProgramHost) -> String {
-    let mut logs = host.read_all_logs();
-    let with_exception = logs.iter().position(|log| parse_first_exception(log).is_some());
-    let shown = with_exception.or_else(|| logs.iter().position(|log| !log.is_empty()));
-    logs.swap_remove(shown.filter(|_| host.error.is_none()).unwrap_or(0))
 }
 
 fn shared_pool(subject: &TestedProgram) -> Option<ProcessPool> {
@@ -572,33 +523,5 @@ impl RulesOutcome {
             gaps.splice(..0, skipped);
         }
         Ok(outcome)
-    }
-}
-
-impl Violation {
-    /// Returns the exception that may have caused the failure, or else the failure itself.
-    pub(crate) fn summary(&self) -> String {
-        self.exception.as_ref().map_or_else(|| self.text.clone(), Exception::to_string)
-    }
-
-    /// Returns the messages that led to the failure, and the end of the program's log.
-    pub(crate) fn format_evidence(&self) -> String {
-        let paint = Painter::stdout();
-        let mut text = format!("\n  {}\n", paint.bold("squall played the peers and clients"));
-        text.push_str(&self.transcript.clone().format(paint));
-        text + "\n" + &self.format_log()
-    }
-
-    /// Returns the end of the program's log as a section of a report, or an empty string.
-    pub(crate) fn format_log(&self) -> String {
-        if self.log.is_empty() {
-            return String::new();
-        }
-
-        let mut text = format!("  {}\n", Painter::stdout().bold("The end of the program's log"));
-        for line in &self.log {
-            text.push_str(&format!("    {}\n", escape_for_display(line)));
-        }
-        text + "\n"
     }
 }

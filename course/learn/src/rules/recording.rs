@@ -13,6 +13,7 @@ use squall_debugger::{Capture, Print, Recording, RecordingError};
 use squall_history::observations::{Observation, ObservationLog};
 use squall_terminal::exit::Failure;
 use squall_terminal::threads;
+use squall_workbench::{plan_without_secrets, restore_secrets};
 use squall_world::Plan;
 
 use super::{AttemptOutcome, Rules, RulesOutcome, TestedProgram, Violation};
@@ -130,7 +131,7 @@ impl RuleRun {
     ) -> Result<Self, RecordingError> {
         let (plan, launcher) = match subject {
             _ if !subject.uses_virtual_time() => return Err(RecordingError::RealTime),
-            TestedProgram::Node(plan) => (plan.to_json(), None),
+            TestedProgram::Node(plan) => (plan_without_secrets(plan), None),
             TestedProgram::Service(launcher, Engine::Shims) => {
                 (String::new(), Some(launcher.clone()))
             }
@@ -148,12 +149,17 @@ impl RuleRun {
         })
     }
 
+    /// Returns whether both have the same steps and the same failure.
+    pub(crate) fn has_same_outcome(&self, other: &Self) -> bool {
+        self.outcome == other.outcome
+    }
+
     /// Checks the rule against the program as it is now.
-    pub(crate) fn check(&self) -> Result<RulesOutcome, Failure> {
+    fn check(&self) -> Result<RulesOutcome, Failure> {
         self.rules().check(&self.subject().map_err(|error| Failure::data(error.to_string()))?)
     }
 
-    pub(crate) fn record(&self, prints: &[Print]) -> Result<Recording, RecordingError> {
+    fn record(&self, prints: &[Print]) -> Result<Recording, RecordingError> {
         // A simulation pins its thread to one CPU, which later threads must not inherit.
         threads::join(|| self.record_on_this_thread(prints), || ()).0
     }
@@ -183,8 +189,7 @@ impl RuleRun {
         }
         let (lua, host, found) = rules.load(&subject, None).map_err(failed)?;
         host.borrow_mut().recorded = Some(settings.clone());
-        let outcome =
-            rules.run_rule(&lua, &host, &found[self.variant], &subject).map_err(failed)?;
+        let outcome = rules.run_rule(&lua, &host, &found[self.variant]).map_err(failed)?;
 
         // Only the host knows the name of the service.
         let recorded = host.borrow_mut().recorded.take().unwrap_or(settings);
@@ -211,7 +216,7 @@ impl RuleRun {
         match self.check().map_err(|failure| failure.text().to_owned())? {
             RulesOutcome::Held { .. } => Ok(false),
             RulesOutcome::Broken(violation) => {
-                Ok(violation.run.is_ok_and(|run| run.outcome == self.outcome))
+                Ok(violation.run.is_ok_and(|run| run.has_same_outcome(self)))
             }
             RulesOutcome::Busy(why) => Err(why),
         }
@@ -221,11 +226,12 @@ impl RuleRun {
         Rules::new(&self.script, self.star, self.is_strict).only(&self.title)
     }
 
-    fn subject(&self) -> Result<TestedProgram, RecordingError> {
+    pub(crate) fn subject(&self) -> Result<TestedProgram, RecordingError> {
         if let Some(launcher) = &self.launcher {
             return Ok(TestedProgram::Service(launcher.clone(), Engine::Shims));
         }
-        let plan = Plan::parse(&self.plan).map_err(|_| RecordingError::Unreadable)?;
+        let mut plan = Plan::parse(&self.plan).map_err(|_| RecordingError::Unreadable)?;
+        restore_secrets(&mut plan).map_err(|error| RecordingError::Failed(error.to_string()))?;
         Ok(TestedProgram::Node(Arc::new(plan)))
     }
 }

@@ -15,8 +15,15 @@ function locking_rule(title, body, star)
   rules[#rules].needs_threads = true
 end
 
+function hint_if_unsafe(text)
+  rules.current.hint, rules.current.unsafe_hint = nil, text
+end
+
 function check_safety(condition, ...)
-  if not condition then rules.current.is_conclusive = true end
+  if not condition then
+    rules.current.is_conclusive = true
+    if rules.current.unsafe_hint then hint(rules.current.unsafe_hint) end
+  end
   return check(condition, ...)
 end
 

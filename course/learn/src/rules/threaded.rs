@@ -142,7 +142,7 @@ fn attempt(
 ) -> mlua::Result<AttemptOutcome> {
     let (lua, host, definitions) = rules.load(subject, None)?;
     let rule = &definitions[index];
-    let outcome = rules.run_rule(&lua, &host, rule, subject)?;
+    let outcome = rules.run_rule(&lua, &host, rule)?;
     let mut outcome = outcome.ok_or_else(|| mlua::Error::runtime("no result in real time"))?;
 
     // A race explains any failure, and counts even if all responses were correct.
@@ -150,6 +150,7 @@ fn attempt(
     if let Some(text) = race_detector::describe_race(&full_log, project) {
         let mut transcript = Transcript::default();
         transcript.record(Duration::ZERO, String::new(), "many requests arrive at the same time");
+        let node_logs = host.borrow().read_node_logs().into();
         return Ok(AttemptOutcome::Failed(Violation {
             title: rule.get("title")?,
             variant: 0,
@@ -157,9 +158,12 @@ fn attempt(
             hint: Some(race_detector::HINT.to_owned()),
             exception: None,
             transcript,
+            timeline: host.borrow_mut().take_timeline().into(),
+            is_of_cluster: false,
             run: Box::new(Err(RecordingError::RealTime)),
             full_log,
-            log: Vec::new(),
+            node_logs,
+            shows_log: false,
             is_at_start: false,
             may_be_stall: false,
         }));

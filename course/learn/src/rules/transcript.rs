@@ -8,23 +8,49 @@ use squall_terminal::out::{COLUMNS, Painter, escape_for_display, pluralize};
 /// The number of latest steps that are shown, besides the highlighted ones.
 const STEPS_MAX: usize = 12;
 /// The number of highlighted steps. Beyond it, the oldest becomes an ordinary one.
-const HIGHLIGHTS_MAX: usize = 6;
+pub(super) const HIGHLIGHTS_MAX: usize = 6;
 /// The longest sequence of steps whose repetitions are counted instead of listed.
 const PERIOD_MAX: usize = 6;
 /// Maximum number of lines that are shown of a message.
 const STEP_LINES_MAX: usize = 3;
 
+/// The source of a [`Step`].
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(super) enum StepKind {
+    /// A message or a note of the rule.
+    #[default]
+    Scripted,
+    /// A step that a report leaves out.
+    Routine,
+    /// A line that a node has printed.
+    Output,
+    /// A change that a power loss has discarded.
+    Loss,
+}
+
 #[derive(Clone, Debug, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Step {
-    time: Duration,
-    parties: String,
-    text: String,
-    is_highlighted: bool,
+    pub(super) time: Duration,
+    pub(super) parties: String,
+    pub(super) text: String,
+    #[serde(skip)]
+    pub(super) kind: StepKind,
+    pub(super) is_highlighted: bool,
     /// How often it occurred again, as in a polling loop.
     repetitions: u64,
     /// The number of steps before it that have been discarded.
-    omitted: u64,
+    pub(super) omitted: u64,
+}
+
+impl Step {
+    pub(super) fn new(time: Duration, kind: StepKind, parties: String, text: String) -> Self {
+        Self { time, parties, text, kind, ..Self::default() }
+    }
+
+    pub(super) fn from_script(time: Duration, parties: String, text: &str) -> Self {
+        Self::new(time, StepKind::Scripted, parties, abbreviate_message(text))
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -36,13 +62,17 @@ pub(crate) struct Transcript {
 
 impl Transcript {
     pub(super) fn record(&mut self, time: Duration, parties: String, text: &str) {
+        self.push(Step::from_script(time, parties, text));
+    }
+
+    pub(super) fn push(&mut self, step: Step) {
         if std::mem::take(&mut self.is_preparation) {
             self.steps.clear();
         }
-        self.steps.push(Step { time, parties, text: abbreviate_message(text), ..Step::default() });
-        self.fold_repetition();
+        self.steps.push(step);
+        fold_repetition(&mut self.steps);
         // A repetition that is still incomplete must not displace anything.
-        self.trim(STEPS_MAX + PERIOD_MAX);
+        trim(&mut self.steps, STEPS_MAX + PERIOD_MAX);
     }
 
     /// Discards the steps so far, unless the rule fails before it takes another.
@@ -65,67 +95,77 @@ impl Transcript {
         }
     }
 
-    fn fold_repetition(&mut self) {
-        let count = self.steps.len();
-        for period in 1..=PERIOD_MAX.min(count / 2) {
-            let (first, second) = self.steps[count - 2 * period..].split_at_mut(period);
-            if first.iter().zip(&*second).all(|(a, b)| a.parties == b.parties && a.text == b.text) {
-                for (kept, repeated) in first.iter_mut().zip(second) {
-                    kept.repetitions += 1 + repeated.repetitions;
-                    kept.is_highlighted |= repeated.is_highlighted;
-                }
-                return self.steps.truncate(count - period);
-            }
-        }
-    }
-
-    fn trim(&mut self, latest: usize) {
-        while let Some(index) = self.steps.iter().position(|it| !it.is_highlighted)
-            && index + latest < self.steps.len()
-        {
-            let step = self.steps.remove(index);
-            self.steps[index].omitted += step.omitted + 1 + step.repetitions;
-        }
-    }
-
     /// Returns the steps that are shown.
     pub(crate) fn into_steps(mut self) -> Vec<Step> {
-        self.trim(STEPS_MAX);
+        trim(&mut self.steps, STEPS_MAX);
         self.steps
     }
+}
 
-    pub(super) fn format(mut self, paint: Painter) -> String {
-        self.trim(STEPS_MAX);
-        let widths = self.steps.iter().map(|it| escape_for_display(&it.parties).chars().count());
-        let width = widths.max().unwrap_or(0);
-        let room = COLUMNS.saturating_sub("     0.000    ".len() + width).max(30);
-        let mut text = String::new();
-        for step in &self.steps {
-            if step.omitted > 0 {
-                let note = format!("{:>8}  {} not shown", "…", pluralize(step.omitted, "step"));
-                text.push_str(&format!("  {}\n", paint.faint(&note)));
+/// Counts the last steps instead of listing them, if they repeat those before them.
+pub(super) fn fold_repetition(steps: &mut Vec<Step>) {
+    let count = steps.len();
+    for period in 1..=PERIOD_MAX.min(count / 2) {
+        let (first, second) = steps[count - 2 * period..].split_at_mut(period);
+        if first.iter().zip(&*second).all(|(a, b)| a.parties == b.parties && a.text == b.text) {
+            for (kept, repeated) in first.iter_mut().zip(second) {
+                kept.repetitions += 1 + repeated.repetitions;
+                kept.is_highlighted |= repeated.is_highlighted;
             }
-            let mut content = escape_for_display(&step.text).into_owned();
-            if step.repetitions > 0 {
-                content.push_str(&format!("  ({} times)", step.repetitions + 1));
-            }
-            let parties = escape_for_display(&step.parties);
-            let mut start = format!("{:8.3}  {parties:width$}", step.time.as_secs_f64());
-            let mut mark = if step.is_highlighted { "*" } else { " " };
-            let lines = textwrap::wrap(&content, room);
-            for (index, line) in lines.iter().enumerate().take(STEP_LINES_MAX) {
-                let is_cut = index + 1 == STEP_LINES_MAX && lines.len() > STEP_LINES_MAX;
-                let more = if is_cut { "…" } else { "" };
-                text.push_str(&format!(" {mark}{}  {line}{more}\n", paint.faint(&start)));
-                start = " ".repeat(start.chars().count());
-                mark = " ";
-            }
+            return steps.truncate(count - period);
         }
-        if self.steps.iter().any(|it| it.is_highlighted) {
-            text.push_str(&format!("    {}\n", paint.faint("* marks a decisive step.")));
-        }
-        text
     }
+}
+
+/// Keeps the highlighted steps, and this many of the latest.
+pub(super) fn trim(steps: &mut Vec<Step>, latest: usize) {
+    while let Some(index) = steps.iter().position(|step| !step.is_highlighted)
+        && index + latest < steps.len()
+    {
+        let step = steps.remove(index);
+        steps[index].omitted += step.omitted + 1 + step.repetitions;
+    }
+}
+
+/// Returns a row for each step.
+pub(super) fn format_steps(steps: &[Step], paint: Painter) -> String {
+    let widths = steps.iter().map(|step| escape_for_display(&step.parties).chars().count());
+    let width = widths.max().unwrap_or(0);
+    let room = COLUMNS.saturating_sub("     0.000    ".len() + width).max(30);
+
+    let mut text = String::new();
+    for step in steps {
+        if step.omitted > 0 {
+            let note = format!("{:>8}  {} not shown", "…", pluralize(step.omitted, "step"));
+            text.push_str(&format!("  {}\n", paint.faint(&note)));
+        }
+        let mut content = escape_for_display(&step.text).into_owned();
+        if step.repetitions > 0 {
+            content.push_str(&format!("  ({} times)", step.repetitions + 1));
+        }
+
+        let parties = escape_for_display(&step.parties);
+        let mut start = format!("{:8.3}  {parties:width$}", step.time.as_secs_f64());
+        let mut mark = if step.is_highlighted { "*" } else { " " };
+        let lines = textwrap::wrap(&content, room);
+        for (index, line) in lines.iter().enumerate().take(STEP_LINES_MAX) {
+            let is_cut = index + 1 == STEP_LINES_MAX && lines.len() > STEP_LINES_MAX;
+            let more = if is_cut { "…" } else { "" };
+            let line = match step.kind {
+                StepKind::Output => paint.faint(line),
+                StepKind::Loss => paint.warning(line),
+                StepKind::Scripted | StepKind::Routine => line.to_string(),
+            };
+            text.push_str(&format!(" {mark}{}  {line}{more}\n", paint.faint(&start)));
+            start = " ".repeat(start.chars().count());
+            mark = " ";
+        }
+    }
+
+    if steps.iter().any(|step| step.is_highlighted) {
+        text.push_str(&format!("    {}\n", paint.faint("* marks a decisive step.")));
+    }
+    text
 }
 
 /// Shortens `{"term":2,"type":"vote"}` to `vote term=2`. Other text stays as it is.
@@ -153,7 +193,7 @@ mod tests {
         let others = (0..50).map(|number| format!("step {number}"));
         let polls = (0..80).map(|id| format!(r#"{{"type":"poll{}","msg_id":{id}}}"#, id % 2));
         others.chain(polls).for_each(|it| transcript.record(Duration::ZERO, String::new(), &it));
-        let text = transcript.format(Painter::stdout());
+        let text = format_steps(&transcript.into_steps(), Painter::stdout());
         for part in ["decisive\n", "40 steps not shown", "step 40\n", "poll1  (40 times)"] {
             assert!(text.contains(part), "{text}");
         }

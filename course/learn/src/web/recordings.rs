@@ -8,6 +8,7 @@ use std::process::Command;
 use std::{env, fs, io};
 
 use serde_json::{Value, json};
+use squall_commands::broken_rule::SavedRule;
 use squall_commands::{demo, view};
 use squall_terminal::exit::Failure;
 use squall_workbench::RunVerdict;
@@ -84,7 +85,8 @@ impl Recording {
             return Err(Failure::environment(errors.lines().last().unwrap_or("no run was saved")));
         };
         let results: Value = serde_json::from_str(&results).unwrap_or_default();
-        if self.command.shows_failure() && results["verdict"] == RunVerdict::Held.as_str() {
+        let is_held = results["verdict"] == RunVerdict::Held.as_str();
+        if self.command.shows_failure() && is_held || SavedRule::read(&run)?.is_some() {
             return Ok(None);
         }
         let intro = json!({ "back": command_url(self.lesson, self.index, site) });

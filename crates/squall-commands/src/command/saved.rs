@@ -4,7 +4,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use maud::{DOCTYPE, Html, html};
+use maud::html;
 use serde_json::json;
 use squall_history::strip_colors;
 use squall_servers::SdkRecords;
@@ -23,7 +23,7 @@ use crate::analyze::{format_comparison, saved_verdict};
 use crate::cli::AnalyzeArgs;
 use crate::ending::RunNaming;
 use crate::runs::Location;
-use crate::serve::page::STYLE;
+use crate::serve::page::render_standalone_page;
 
 pub(super) const OUTPUT_FILE: &str = "output.log";
 const RESULTS_FILE: &str = "results.json";
@@ -132,38 +132,17 @@ impl SavedCommand {
 
     /// Returns a page with the report and the whole output, which needs no other file.
     pub(crate) fn to_html(&self) -> String {
-        const TEXT_STYLE: &str = "pre { padding: 1rem; overflow-x: auto; background: var(--card); \
-            border: 1px solid var(--line); border-radius: 8px; font-size: 0.85rem; } \
-            h2 { margin-top: 1.5rem; }";
-
         // An older version has saved these texts with their secrets.
         register_project(&self.report.plan.directory);
         register_command(&self.report.plan.command);
         let command = mask(&self.report.plan.command);
         let output = mask(&self.output);
         let report = self.report.to_text(Some(&self.dir), RunNaming::Path).into_string();
-        let page = html! {
-            (DOCTYPE)
-            html lang="en" {
-                head {
-                    meta charset="utf-8";
-                    meta name="viewport" content="width=device-width, initial-scale=1";
-                    title { (command) " · squall" }
-                    style {
-                        (Html::from_already_escaped_const(STYLE))
-                        (Html::from_already_escaped_const(TEXT_STYLE))
-                    }
-                }
-                body {
-                    header { span.brand { "squall" } h1 { (command) } }
-                    main {
-                        pre { (mask(&strip_colors(&report))) }
-                        h2 { "Output" }
-                        pre { (if output.is_empty() { "(none)" } else { &output }) }
-                    }
-                }
-            }
+        let content = html! {
+            pre { (mask(&strip_colors(&report))) }
+            h2 { "Output" }
+            pre { (if output.is_empty() { "(none)" } else { &output }) }
         };
-        page.into_string()
+        render_standalone_page(&command, &content)
     }
 }

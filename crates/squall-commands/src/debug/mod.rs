@@ -6,7 +6,7 @@ mod servers;
 mod session;
 mod starter;
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use squall_debugger::{Debugger, Query, RecordingError, Selection};
 use squall_terminal::exit::Failure;
@@ -18,13 +18,13 @@ use squall_view::EventSequence;
 use squall_workbench::write_event_sequence;
 
 pub use self::listener::{SharedCapture, listen};
-pub use self::session::{DebugSession, RuleRecorder, can_debug};
+pub use self::session::{DebugSession, RuleRecorder, can_debug, record_saved_rule};
 pub use self::starter::{set_project_lookup, set_starter_lookup, with_starter};
 use crate::cli::debug::DebugArgs;
 use crate::runs::{self, SavedRun};
 
-/// The file in a lesson's store that has the recording of the last broken rule.
-pub const RULE_FILE: &str = "broken-rule.json";
+/// The name under which earlier versions stored the recording of a lesson's broken rule.
+const RULE_FILE: &str = "broken-rule.json";
 
 /// Turns off the recording that follows a failure, if it is set to anything but nothing or `0`.
 const NO_RECORDING_VARIABLE: &str = "SQUALL_NO_RECORDING";
@@ -48,10 +48,7 @@ pub fn check_recording_is_on() -> Result<(), RecordingError> {
 /// If the run cannot be read, or the question has no answer.
 pub fn run(args: &DebugArgs, record_rule: RuleRecorder) -> Result<u8, Failure> {
     stop::install_handler();
-    let mut session = match find_rule(args) {
-        Some(file) => DebugSession::open_rule(&file, record_rule)?,
-        None => DebugSession::open_run(&find_run(args)?)?,
-    };
+    let mut session = open_session(args, record_rule)?;
 
     let mut selection = Selection::default();
     selection.step.clone_from(&args.step);
@@ -90,30 +87,29 @@ pub fn tell_story(debugger: &Debugger) -> EventSequence {
     story
 }
 
-/// Returns the recording of a lesson's rule, if it is named or is the latest failure.
-fn find_rule(args: &DebugArgs) -> Option<PathBuf> {
-    if let Some(run) = &args.run {
-        return Some(PathBuf::from(run)).filter(|it| it.ends_with(RULE_FILE));
-    }
-
-    let store = Path::new(&args.store);
-    let modified = |path: &Path| path.metadata().and_then(|it| it.modified()).ok();
-    let latest = runs::find(store, "latest").ok().and_then(|it| modified(&it.join("trace.jsonl")));
-    Some(store.join(RULE_FILE)).filter(|it| it.is_file() && modified(it) >= latest)
-}
-
-fn find_run(args: &DebugArgs) -> Result<PathBuf, Failure> {
+fn open_session(args: &DebugArgs, record_rule: RuleRecorder) -> Result<DebugSession, Failure> {
     let run = args.run.as_deref().unwrap_or("latest");
+    if Path::new(run).ends_with(RULE_FILE) {
+        return DebugSession::open_rule_file(Path::new(run), record_rule);
+    }
     if run.parse::<u32>().is_ok() && !Path::new(run).exists() {
         return Err(Failure::usage(format!("run {run} not found; for a step, use --step {run}")));
     }
-    let SavedRun::Cluster(location) = runs::load(&args.store, run)? else {
-        return Err(Failure::usage("a run of --command has no recording; try: squall view"));
-    };
+
     let no_run = || {
         Failure::usage(format!("that is a plan; run it first: squall replay {}", shell_quote(run)))
     };
-    location.require_plan(run)?.1.ok_or_else(no_run)
+    match runs::load(&args.store, run)? {
+        SavedRun::Cluster(location) => {
+            DebugSession::open_run(&location.require_plan(run)?.1.ok_or_else(no_run)?)
+        }
+        SavedRun::Rule(location, rule) => {
+            DebugSession::open_rule(&location.path, &rule, record_rule)
+        }
+        SavedRun::Command(..) => {
+            Err(Failure::usage("a run of --command has no recording; try: squall view"))
+        }
+    }
 }
 
 /// Returns the question, and its type in JSON.

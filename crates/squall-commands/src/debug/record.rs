@@ -19,7 +19,7 @@ use super::listener::listen_until;
 use super::{servers, with_starter};
 use crate::platform::simulate_servers;
 
-const RECORDING_FILE: &str = "recording.json";
+pub(super) const RECORDING_FILE: &str = "recording.json";
 /// The code of the finding that a node does not respond.
 pub(crate) const NODE_HANGS: &str = "SQ07";
 /// A replay lasts this much longer than its failure.

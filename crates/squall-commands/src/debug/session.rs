@@ -7,10 +7,11 @@ use std::{fmt, fs};
 use serde_json::Value;
 use squall_debugger::{Debugger, Print, Recording, RecordingError};
 use squall_terminal::exit::Failure;
-use squall_workbench::{CheckedRun, check_saved_run};
+use squall_workbench::{CheckedRun, check_saved_run, manifest};
 use squall_world::Plan;
 
 use super::record;
+use crate::broken_rule::SavedRule;
 use crate::{replay, story};
 
 /// Records a lesson's rule again, given the `origin` of its recording.
@@ -44,20 +45,34 @@ impl DebugSession {
         Ok(Self { debugger, record: Box::new(record) })
     }
 
-    /// Opens the recording of a broken rule.
+    /// Opens the broken rule in `dir`, and records it if that has not been done.
     ///
     /// # Errors
-    /// If the file cannot be read.
-    pub fn open_rule(file: &Path, record_rule: RuleRecorder) -> Result<Self, Failure> {
+    /// If the rule cannot be recorded.
+    pub fn open_rule(dir: &Path, rule: &SavedRule, record: RuleRecorder) -> Result<Self, Failure> {
+        let recording = record_saved_rule(dir, rule, record).map_err(|error| {
+            let timeline = squall_terminal::out::quote_path(dir);
+            let why = super::explain_refusal(&error);
+            Failure::usage(format!("{why} To see the rule's steps, run: squall view {timeline}"))
+        })?;
+        Ok(Self::from_rule(recording, record))
+    }
+
+    /// Opens a file that holds only the recording of a broken rule.
+    pub(super) fn open_rule_file(file: &Path, record: RuleRecorder) -> Result<Self, Failure> {
         let failed =
             |error: &dyn fmt::Display| Failure::data(format!("{}: {error}", file.display()));
         let recording = Recording::parse(&fs::read(file).map_err(|it| failed(&it))?)
             .map_err(|it| failed(&it))?;
+        Ok(Self::from_rule(recording, record))
+    }
+
+    fn from_rule(recording: Recording, record: RuleRecorder) -> Self {
         let origin = recording.origin.clone();
-        Ok(Self {
+        Self {
             debugger: Debugger::new(recording),
-            record: Box::new(move |it| record_rule(&origin, it)),
-        })
+            record: Box::new(move |prints| record(&origin, prints)),
+        }
     }
 
     /// Answers a page's question. Both are JSON.
@@ -68,6 +83,28 @@ impl DebugSession {
         let answer = self.debugger.ask(question, &self.record);
         answer.map(|it| it.to_string()).map_err(|error| Failure::usage(error.to_string()))
     }
+}
+
+/// Returns the recording of the broken rule in `dir`, and saves it there if it is new.
+///
+/// # Errors
+/// If the rule cannot be recorded.
+pub fn record_saved_rule(
+    dir: &Path,
+    rule: &SavedRule,
+    record: RuleRecorder,
+) -> Result<Recording, RecordingError> {
+    let unrepeatable = || RecordingError::Failed("the rule cannot be repeated exactly".to_owned());
+    let origin = rule.origin.as_ref().ok_or_else(unrepeatable)?;
+    if let Some(mut recording) = record::load(dir) {
+        recording.origin = origin.clone();
+        return Ok(recording);
+    }
+
+    // In a read-only directory, the rule is recorded again when that is needed.
+    let recording = record(origin, &[])?;
+    manifest::write(dir, record::RECORDING_FILE, recording.to_json().as_ref()).ok();
+    Ok(recording)
 }
 
 /// Returns whether [`DebugSession::open_run`] accepts the run in `dir`.

@@ -61,6 +61,7 @@ unsupported! {
     hunt_simulated_servers(&HuntRequest, &ServerHunt) -> Result<HuntOutcome, Obstacle>;
     log_system_calls(Plan, &str, &Path) -> ();
     observe_servers(&Plan, &Value, Option<u64>) -> (Report, String, ObservationLog);
+    render_text_page(&str, &str) -> String;
     reopen_servers(Plan, Option<&Path>, String) -> Box<dyn RunSource>;
     replace_start_time(&mut Plan, &str) -> ();
     replay_command(&CommandPlan, &ReplayArgs, Option<JunitReport>) -> u8;

@@ -158,6 +158,11 @@ pub(crate) fn view_command(
     }
 }
 
+#[allow(clippy::unnecessary_wraps, reason = "a browser exports no page")]
+pub(crate) fn render_text_page(title: &str, text: &str) -> Result<String, Failure> {
+    Ok(crate::serve::page::render_standalone_page(title, &maud::html! { pre { (text) } }))
+}
+
 pub(crate) fn write_diagrams(dir: &SavedRunDir, run: &CheckedRun) -> Result<(), DiagramErrors> {
     dir.write_diagrams(run)
 }

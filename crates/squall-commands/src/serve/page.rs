@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use maud::{DOCTYPE, Html, html};
 
-pub(crate) const STYLE: &str = include_str!("style.css");
+pub(super) const STYLE: &str = include_str!("style.css");
 pub(super) const ICON: &str = include_str!("icon.svg");
 
 /// Renders a page with the given title and heading. Text is escaped as it is inserted into markup.
@@ -30,6 +30,33 @@ pub(super) fn render_page(title: &str, heading: &Html, content: &Html) -> Html {
             }
         }
     }
+}
+
+/// Renders a page of preformatted text that needs no server.
+pub(crate) fn render_standalone_page(title: &str, content: &Html) -> String {
+    const TEXT_STYLE: &str = "pre { padding: 1rem; overflow-x: auto; background: var(--card); \
+        border: 1px solid var(--line); border-radius: 8px; font-size: 0.85rem; } \
+        h2 { margin-top: 1.5rem; }";
+
+    let page = html! {
+        (DOCTYPE)
+        html lang="en" {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (title) " · squall" }
+                style {
+                    (Html::from_already_escaped_const(STYLE))
+                    (Html::from_already_escaped_const(TEXT_STYLE))
+                }
+            }
+            body {
+                header { span.brand { "squall" } h1 { (title) } }
+                main { (content) }
+            }
+        }
+    };
+    page.into_string()
 }
 
 pub(super) fn html_response(page: Html) -> Response {

@@ -64,6 +64,7 @@ fn render_run_entry(run: &RunEntry) -> Html {
         ("results", "results.json"),
         ("history", "history.txt"),
         ("trace", "trace.jsonl"),
+        ("timeline", "timeline.txt"),
         ("seeds", "sweep.jsonl"),
         ("plot", "bench.svg"),
         ("logs", "node-logs"),

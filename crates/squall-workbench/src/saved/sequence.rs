@@ -111,6 +111,17 @@ pub fn proof_of(checked: &CheckedRun) -> Vec<u64> {
 
 /// Appends the section "What happened" of a report.
 pub fn write_event_sequence(sequence: &EventSequence, paint: Painter, out: &mut String) {
+    write_annotated_sequence(sequence, &[], paint, out);
+}
+
+/// Like [`write_event_sequence`], with further steps that get no number. Each follows the story's
+/// steps of its time.
+pub fn write_annotated_sequence(
+    sequence: &EventSequence,
+    annotations: &[SequenceStep],
+    paint: Painter,
+    out: &mut String,
+) {
     out.push_str(&format!("  {}\n", paint.bold("What happened")));
     // The debugger and `replay --step` refer to the steps of nodes by number.
     let is_numbered = sequence.steps.iter().any(|step| step.input.is_some());
@@ -118,7 +129,12 @@ pub fn write_event_sequence(sequence: &EventSequence, paint: Painter, out: &mut 
         let mark = step.mark.map(|it| format!("*{it}")).unwrap_or_default();
         if is_numbered { format!("{number:>2}. {mark}").trim_end().to_owned() } else { mark }
     };
-    let rows: Vec<_> = (1..).zip(&sequence.steps).map(label).zip(&sequence.steps).collect();
+    let mut rows: Vec<_> = (1..).zip(&sequence.steps).map(label).zip(&sequence.steps).collect();
+    for annotation in annotations {
+        let follows = |step: &SequenceStep| step.t > annotation.t || step.kind == StepKind::Finding;
+        let position = rows.iter().position(|(_, step)| follows(step)).unwrap_or(rows.len());
+        rows.insert(position, (String::new(), annotation));
+    }
     let is_of_servers = !sequence.lanes.is_empty();
     write_rows(&rows, is_of_servers.then(CallStacks::default), paint, out);
     let mut note = "Times are in seconds.".to_owned();

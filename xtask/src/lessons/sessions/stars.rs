@@ -15,6 +15,8 @@ use crate::{Error, print_line};
 
 /// The longest time that a correct service may need for a star.
 const STAR_TIME_MAX: Duration = Duration::from_secs(60);
+/// The costs vary a little with the version of a runtime.
+const COST_TOLERANCE: f64 = 0.15;
 const HELD: &str = "held";
 /// The expected result of a program that may fail with any hint.
 const REFUSED: &str = "any failure";
@@ -165,6 +167,11 @@ fn check_star(
         )));
     }
 
+    let costs = lines.find(|line| line["type"] == "costs");
+    if let Some(complaint) = costs.as_ref().and_then(compare_costs) {
+        return Ok(Some(complaint));
+    }
+
     // A fallback would hide that the session no longer works on a Mac.
     let may_use_real_time = project.is_real_time || project.session.is_real_time();
     if !may_use_real_time && (result["clock"] == "wall" || result["engine"] == "layer") {
@@ -174,6 +181,17 @@ fn check_star(
         true => check_replay(project, dir),
         false => Ok(None),
     }
+}
+
+/// Checks that `[sample-costs]` has the figures that a check of the sample has measured.
+fn compare_costs(line: &Value) -> CheckFailure {
+    let differs = |pointer: &str| {
+        let [own, sample] = ["own", "sample"].map(|side| line[side].pointer(pointer)?.as_f64());
+        own.zip(sample).is_none_or(|(own, sample)| (own - sample).abs() > COST_TOLERANCE)
+    };
+    let figures = ["/set/syncs", "/set/messages", "/get/syncs", "/get/messages"];
+    let is_outdated = figures.into_iter().any(differs);
+    is_outdated.then(|| format!("[sample-costs] is outdated; the sample has {}", line["own"]))
 }
 
 /// Returns whether a result has one of these hints. `KEY: TEXT` also gives the first words.
@@ -188,6 +206,6 @@ fn has_hint(result: &Value, expected: &str) -> bool {
 fn check_replay(project: Project<'_>, dir: &Path) -> Result<CheckFailure, Error> {
     let ran =
         project.sandbox.squall_command(&["replay"], dir).env("SQUALL_LAUNCHERS", "0").run()?;
-    let is_identical = ran.stdout.contains("identical run");
+    let is_identical = ["identical run", "the same steps"].iter().any(|it| ran.stdout.contains(it));
     Ok((!is_identical).then(|| format!("the replay differs: {}{}", ran.stdout, ran.stderr)))
 }

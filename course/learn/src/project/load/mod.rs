@@ -31,6 +31,7 @@ const PLOT: OutputKind = OutputKind {
     description: "a plot",
     is_own: |text| text.contains("<svg") && text.contains("squall learn load --shards "),
 };
+const USUAL_SHARDS_MAX: u8 = 2;
 const MEMBERS_PER_SHARD: u32 = 3;
 const SLOT_COUNT: u32 = 16_384;
 /// The rate is out of reach, so each client sends its next command as soon as it has a reply.
@@ -53,11 +54,7 @@ struct Measurement {
 /// Measures every combination, and shows the results. Stops at a run that does not hold.
 pub(crate) fn run(args: &LoadArgs) -> Result<u8, Failure> {
     let location = LessonLocation::find(args.lesson.as_deref())?;
-    if location.lesson.file(CLUSTER_FILE).is_none() {
-        let stages = lessons().filter(|lesson| lesson.file(CLUSTER_FILE).is_some());
-        let labels: Vec<_> = stages.map(Lesson::label).collect();
-        return Err(Failure::usage(format!("only {} has a load test", labels.join(", "))));
-    }
+    let args = &LoadArgs { shards: choose_shards(location.lesson, args)?, ..args.clone() };
     check_client_counts(args)?;
     let path = location.dir.join(PLOT_FILE);
     PLOT.check_fixed_name(&path)?;
@@ -84,6 +81,23 @@ pub(crate) fn run(args: &LoadArgs) -> Result<u8, Failure> {
         print_stdout(&format!("  {}  {PLOT_FILE}", Painter::stdout().faint("plot")))?;
     }
     if stop::is_requested() { Ok(INTERRUPTED) } else { result }
+}
+
+/// Returns the numbers of shards to compare.
+fn choose_shards(lesson: &Lesson, args: &LoadArgs) -> Result<Vec<u8>, Failure> {
+    let limit = lesson.metadata().load_shards;
+    let needed = args.shards.iter().copied().max().unwrap_or(1);
+    if needed > limit {
+        let first = lessons().find(|stage| stage.metadata().load_shards >= needed);
+        let first = first.map(Lesson::label).unwrap_or_default();
+        return Err(Failure::usage(match limit {
+            0 => format!("only the stages of the database have a load test, from {first} on"),
+            _ => format!("--shards: this stage has only one shard; {first} adds more"),
+        }));
+    }
+
+    let usual = 1..=USUAL_SHARDS_MAX.min(limit);
+    Ok(if args.shards.is_empty() { usual.collect() } else { args.shards.clone() })
 }
 
 /// A run holds only if every node has served a client.

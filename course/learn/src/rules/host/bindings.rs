@@ -60,6 +60,16 @@ pub(crate) fn install_globals(lua: &Lua, host: &SharedHost) -> Result<()> {
         host.copies.push(Rc::clone(&copy));
         process_functions(lua, &copy)
     })?;
+    install_step_functions(lua, host, &table)?;
+    crate::platform::install_socket_functions(lua, host, &table)?;
+    table.set("is_service", host.borrow().service.is_some())?;
+    table.set("is_virtual", host.borrow().subject.uses_virtual_time())?;
+    globals.set("host", table)
+}
+
+/// Defines the functions for the steps that a failure shows.
+fn install_step_functions(lua: &Lua, host: &SharedHost, table: &Table) -> Result<()> {
+    let private = (lua, host, table);
     define_function(private, "record", |_, host, (parties, text): (String, BString)| {
         host.record_step(parties, &text.to_string());
         Ok(())
@@ -68,20 +78,25 @@ pub(crate) fn install_globals(lua: &Lua, host: &SharedHost) -> Result<()> {
         if let Some(recorded) = &host.recorded {
             recorded.update().highlight();
         }
-        host.transcript.highlight();
+        host.highlight_step();
         Ok(())
     })?;
-    define_function(public, "begin_scenario", |_, host, ()| {
+    define_function(private, "position", |_, host, ()| Ok(host.timeline.position()))?;
+    define_function(private, "summarize", |_, host, (position, summary): (usize, String)| {
+        host.collect_node_events();
+        let now = host.now();
+        host.timeline.summarize(position, now, &summary);
+        Ok(())
+    })?;
+    define_function((lua, host, &lua.globals()), "begin_scenario", |_, host, ()| {
         if let Some(recorded) = &host.recorded {
             recorded.update().begin_scenario();
         }
+        host.collect_node_events();
         host.transcript.begin_scenario();
+        host.timeline.begin_scenario();
         Ok(())
-    })?;
-    crate::platform::install_socket_functions(lua, host, &table)?;
-    table.set("is_service", host.borrow().service.is_some())?;
-    table.set("is_virtual", host.borrow().subject.uses_virtual_time())?;
-    globals.set("host", table)
+    })
 }
 
 /// Returns the functions that the node under test shares with its copies.

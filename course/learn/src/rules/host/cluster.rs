@@ -34,6 +34,7 @@ impl ProgramHost {
     ) -> Option<ObservationLog> {
         self.kill();
         self.service = None;
+        self.is_cluster = true;
 
         let recorded = self.recorded.as_mut()?;
         drop(recorded.update());

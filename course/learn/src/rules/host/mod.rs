@@ -34,7 +34,8 @@ pub(crate) use self::service::ServiceHarness;
 use super::TestedProgram;
 use super::recording::RuleCapture;
 use super::recovery::Recovery;
-use super::transcript::Transcript;
+use super::timeline::Timeline;
+use super::transcript::{Step, Transcript};
 use super::values::to_text;
 use crate::project::Engine;
 
@@ -83,7 +84,7 @@ impl Cancellation {
 }
 
 pub(crate) struct ProgramHost {
-    subject: TestedProgram,
+    pub(super) subject: TestedProgram,
     process: Option<StandaloneProcess>,
     /// Both are set only while a rule is recorded for the debugger.
     pub(super) recorded: Option<RuleCapture>,
@@ -103,6 +104,11 @@ pub(crate) struct ProgramHost {
     /// The virtual time while no process runs.
     downtime: Duration,
     pub(super) transcript: Transcript,
+    timeline: Timeline,
+    /// The name under which the program was started last.
+    name: String,
+    /// Whether the rule runs several nodes in place of one service.
+    pub(super) is_cluster: bool,
     /// Whether the rule is still waiting for the first process to open its port.
     pub(super) is_starting: bool,
     /// Whether the latest crash came between a message and a later file operation.
@@ -144,6 +150,9 @@ impl ProgramHost {
             started_at: Instant::now(),
             downtime: Duration::ZERO,
             transcript: Transcript::default(),
+            timeline: Timeline::default(),
+            name: String::new(),
+            is_cluster: false,
             is_starting: false,
             was_interrupted: false,
             cancellation: Cancellation::never(),
@@ -179,7 +188,48 @@ impl ProgramHost {
         if let Some(recorded) = &self.recorded {
             recorded.add_step(self.now(), &parties, text);
         }
-        self.transcript.record(self.now(), parties, text);
+        self.collect_node_events();
+        let step = Step::from_script(self.now(), parties, text);
+        self.timeline.push(step.clone());
+        self.transcript.push(step);
+    }
+
+    /// Keeps the latest step in a failure's report, however many follow.
+    fn highlight_step(&mut self) {
+        self.transcript.highlight();
+        self.timeline.highlight();
+    }
+
+    fn collect_node_events(&mut self) {
+        let Some(service) = &self.service else { return };
+        for mut event in service.take_node_events() {
+            // A single service's machine has a fixed name.
+            if !self.is_cluster {
+                event.node.clone_from(&self.name);
+            }
+            self.timeline.add_event(event);
+        }
+    }
+
+    pub(super) fn take_timeline(&mut self) -> Timeline {
+        self.collect_node_events();
+        std::mem::take(&mut self.timeline)
+    }
+
+    /// Returns the name and the output of each node that has been started.
+    pub(super) fn read_node_logs(&self) -> Vec<(String, Vec<u8>)> {
+        if let Some(logs) = self.service.as_ref().and_then(|service| service.read_node_logs()) {
+            return logs;
+        }
+
+        let mut logs: BTreeMap<String, Vec<u8>> = BTreeMap::new();
+        let copies: Vec<_> = self.copies.iter().map(|copy| copy.borrow()).collect();
+        for host in copies.iter().map(|copy| &**copy).chain([self]) {
+            if let Ok(bytes) = fs::read(host.log_path()) {
+                logs.entry(host.name.clone()).or_default().extend(bytes);
+            }
+        }
+        logs.into_iter().collect()
     }
 
     fn record_failure(&mut self, error: StandaloneError) -> Error {
@@ -258,6 +308,8 @@ impl ProgramHost {
 
     fn start(&mut self, (name, program, env, listens): StartRequest) -> Result<()> {
         self.make_way();
+        self.collect_node_events();
+        self.name.clone_from(&name);
         let mut spec = self.build_spec(&name, &program, env)?;
         self.add_hooks(&mut spec)?;
         fs::create_dir_all(&spec.data)?;
@@ -328,7 +380,7 @@ impl ProgramHost {
             sync_log::rewind(&self.data_dir(name)?, later_checkpoints)?;
             let note = format!("{name} had sent a message, but not finished its file operations");
             self.record_step(String::new(), &note);
-            self.transcript.highlight();
+            self.highlight_step();
         }
         Ok(())
     }
@@ -339,7 +391,7 @@ impl ProgramHost {
         let loss = PowerLoss::apply(&self.data_dir(name)?)?;
         for note in loss.notes() {
             self.record_step(String::new(), &note);
-            self.transcript.highlight();
+            self.highlight_step();
         }
         Ok(loss.gap())
     }

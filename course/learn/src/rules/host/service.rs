@@ -8,6 +8,8 @@ use std::time::Duration;
 use serde_json::Value;
 use squall_world::ProcessSpec;
 
+use crate::rules::timeline::NodeEvent;
+
 /// The sockets and the clock of a service, and its machine if it is simulated.
 pub(crate) trait ServiceHarness: Any {
     fn now(&self) -> Duration;
@@ -37,6 +39,12 @@ pub(crate) trait ServiceHarness: Any {
 
     /// Returns the log that best explains a failure, if the rule runs a cluster.
     fn read_cluster_log(&self) -> Option<String>;
+
+    /// Returns the name and the log of each node, if the rule runs a cluster.
+    fn read_node_logs(&self) -> Option<Vec<(String, Vec<u8>)>>;
+
+    /// Returns the events since the previous call. There are none in real time.
+    fn take_node_events(&self) -> Vec<NodeEvent>;
 
     /// Returns whether the result of a rule may be due to the limits of the simulation.
     fn needs_another_engine(&self, has_passed: bool) -> bool;

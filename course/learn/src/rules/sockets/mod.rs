@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use mlua::{Error, Lua, Table, Value};
 use squall_history::observations::ObservationLog;
-use squall_machines::{Change, LaunchSpec};
+use squall_machines::{Change, JournalEvent, LaunchSpec};
 use squall_terminal::out::shell_quote;
 use squall_world::{ProcessPool, ProcessSpec};
 
@@ -24,6 +24,7 @@ use self::http::HttpHarness;
 use self::network::Network;
 use self::tcp::{Listener, Socket};
 use super::host::{ProgramHost, define_function};
+use super::timeline::{NodeEvent, NodeEventKind};
 use super::values::to_text;
 use super::{ServiceHarness, SharedHost};
 use crate::project::Engine;
@@ -162,6 +163,28 @@ impl ServiceHarness for HttpHarness {
 
     fn read_cluster_log(&self) -> Option<String> {
         self.cluster.as_ref().map(|cluster| cluster.read_log())
+    }
+
+    fn read_node_logs(&self) -> Option<Vec<(String, Vec<u8>)>> {
+        self.cluster.as_ref().map(|cluster| cluster.read_node_logs())
+    }
+
+    fn take_node_events(&self) -> Vec<NodeEvent> {
+        let Some(machines) = &self.network.service.machines else { return Vec::new() };
+        let Some(simulation) = machines.simulation() else { return Vec::new() };
+
+        let mut events = Vec::new();
+        for entry in simulation.take_journal() {
+            // The last machine is the guest, which runs no program of the learner's.
+            let Some(node) = machines.nodes().get(entry.node) else { continue };
+            let kind = match entry.event {
+                JournalEvent::Output(bytes) => NodeEventKind::Output(bytes),
+                JournalEvent::Loss(loss) => NodeEventKind::Loss(loss),
+            };
+            let time = Duration::from_millis(entry.at_ms);
+            events.push(NodeEvent { time, node: node.machine.name.clone(), kind });
+        }
+        events
     }
 
     fn needs_another_engine(&self, has_passed: bool) -> bool {

@@ -111,6 +111,7 @@ impl Network {
 
             let machines = if is_simulated {
                 let mut environment = Environment::inherit();
+                environment.keeps_journal = true;
                 if engine == Engine::Shims {
                     // Its processes never run at the same time. Dropping the pool undoes this.
                     pool.iter().for_each(|_| ProcessPool::pin_thread());

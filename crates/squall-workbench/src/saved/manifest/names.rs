@@ -15,7 +15,7 @@ const PATTERNS: &[&str] = &[
     "plan.json", "trace.jsonl", "results.json", "results.edn", "history.edn", "history.txt",
     "command.txt", "needed.json", "original.json", "finding.json", "story.json", "recording.json",
     "sweep.jsonl", "shard.jsonl", "shard.partial", "hunt-shard.json",
-    "output.log", "changed-files.txt", "changed-files.zip",
+    "output.log", "changed-files.txt", "changed-files.zip", "rule.json", "timeline.txt",
     "bench.md", "bench.svg", "bench.png", "timeline.html", "messages.svg", "messages/#.svg",
     "latency-raw.svg", "latency-raw.png", "latency-quantiles.svg", "latency-quantiles.png",
     "rate.svg", "rate.png", "unseen.png", "consume-counts.edn", "orders/#.svg",

@@ -40,6 +40,35 @@ rule("Replaced files are durable, and later writes are not.", function()
   expect(cluster, "n2", "read", "nothing")
 end, 1)
 
+rule("A stalled sync does not finish before the node is killed.", function()
+  if not is_virtual then return end
+  local cluster = start_both()
+  expect(cluster, "n1", "sync", "n1")
+  check(cluster:count_work() == 1, "The sync was not counted.")
+
+  cluster:stall_syncs("n1")
+  local connection = cluster:connect("alice", "n1")
+  connection:write("sync\n")
+  check(not connection:read_line(20), "The sync has finished.")
+
+  cluster:kill("n1")
+  cluster:start("n1")
+  cluster:wait_for_port("n1")
+  expect(cluster, "n1", "sync", "n1")
+end, 1)
+
+rule("A note survives a power loss.", function()
+  local cluster = new_cluster { "n1" }
+  cluster:write_files("n1", { ["notes/note"] = "planted" })
+  cluster:start("n1")
+  cluster:wait_for_port("n1")
+  expect(cluster, "n1", "write", "n1")
+  cluster:lose_power("n1")
+  cluster:start("n1")
+  cluster:wait_for_port("n1")
+  expect(cluster, "n1", "read", "unsynced")
+end, 3)
+
 rule("An exit fails the rule.", function()
   expect(start_both(), "n2", "exit", "never")
 end, 2)

@@ -22,6 +22,9 @@ def execute(command):
         return NOTE.read_text() if NOTE.exists() else "nothing"
     if command == "write":
         NOTE.write_text("unsynced")
+        print("wrote the note", flush=True)
+    if command == "sync":
+        os.fsync(os.open(os.environ["DATA_DIR"], os.O_RDONLY))
     if command == "exit":
         # On a busy machine, only an error of this kind makes a failure in real time count.
         raise NameError("asked to exit")

@@ -119,9 +119,14 @@ impl Handle {
             match kind.as_str() {
                 "pause" => cluster.apply(node, Change::Pause),
                 "resume" => cluster.apply(node, Change::Resume),
+                "stall" => cluster.with_simulation(|simulation| simulation.stall_syncs(node)),
                 _ => cluster.kill(node, kind == "power"),
             }
             Ok(())
+        });
+        methods.add_method("count_work", |_, Self(cluster), ()| {
+            let counts = cluster.machines.simulation().map(|simulation| simulation.count_work());
+            Ok(counts.map(|counts| (counts.syncs, counts.messages)).unzip())
         });
         methods.add_method("read_files", |_, Self(cluster), name: String| {
             Ok(to_lua(cluster.read_files(cluster.find_node(&name)?)?))
@@ -133,6 +138,7 @@ impl Handle {
 
     fn add_network_methods<M: UserDataMethods<Self>>(methods: &mut M) {
         type AddressArgs = (String, String, bool);
+        type HoldArgs = (String, String, f64);
         methods.add_method("address", |_, Self(cluster), (src, dest, is_client): AddressArgs| {
             Ok(cluster.address(cluster.find_node(&src)?, cluster.find_node(&dest)?, is_client)?)
         });
@@ -142,6 +148,12 @@ impl Handle {
         });
         methods.add_method("delay", |_, Self(cluster), seconds: f64| {
             to_duration(seconds).map(|delay| cluster.delay(delay))
+        });
+        methods.add_method("hold", |_, Self(cluster), (src, dest, seconds): HoldArgs| {
+            let (src, dest) = (cluster.find_node(&src)?, cluster.find_node(&dest)?);
+            let duration = to_duration(seconds)?;
+            cluster.with_simulation(|simulation| simulation.hold_connections(src, dest, duration));
+            Ok(())
         });
         methods.add_method("heal", |_, Self(cluster), ()| {
             cluster.heal();

@@ -14,7 +14,7 @@ use std::rc::Rc;
 use std::time::Duration;
 use std::{fs, io};
 
-use squall_machines::{Change, LaunchSpec, Links, Machines, ProvisionedMachine};
+use squall_machines::{Change, LaunchSpec, Links, Machines, ProvisionedMachine, Simulation};
 use squall_node::ActorId;
 use squall_terminal::out::shell_quote;
 use squall_world::faults::{FaultAction, NetworkFault, NetworkFaultEffect};
@@ -122,6 +122,13 @@ impl Cluster {
         }
     }
 
+    /// Does nothing in real time.
+    fn with_simulation(&self, change: impl FnOnce(&Simulation)) {
+        if let Some(simulation) = self.machines.simulation() {
+            self.network.block_on(async { change(simulation) });
+        }
+    }
+
     fn apply(&self, node: usize, change: Change) {
         self.network.block_on(async {
             self.machines.apply_change(node, change).await;
@@ -193,12 +200,18 @@ impl Cluster {
         }
     }
 
+    pub(super) fn read_node_logs(&self) -> Vec<(String, Vec<u8>)> {
+        let read = |node: &ProvisionedMachine| {
+            (node.machine.name.clone(), fs::read(&node.log).unwrap_or_default())
+        };
+        self.machines.nodes().iter().map(read).collect()
+    }
+
     /// Returns the log of the node that best explains a failure, or else the logs of all nodes.
     pub(super) fn read_log(&self) -> String {
         let mut logs = Vec::new();
-        for node in self.machines.nodes() {
-            let bytes = fs::read(&node.log).unwrap_or_default();
-            logs.push(format!("--- {}\n{}", node.machine.name, String::from_utf8_lossy(&bytes)));
+        for (name, bytes) in self.read_node_logs() {
+            logs.push(format!("--- {name}\n{}", String::from_utf8_lossy(&bytes)));
         }
 
         let has_trouble = |log: &String| TROUBLE_MARKERS.iter().any(|marker| log.contains(marker));
