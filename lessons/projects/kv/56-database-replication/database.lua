@@ -56,6 +56,9 @@
 --   db:check_value(node, command, reply)    the comparison alone, for the key command[2]
 --   db:verify_copy(node, keys, seconds = 2) LOCALGET soon returns them, or null for another shard's
 --   database.keys(count, prefix)            PREFIX1, PREFIX2, …
+--
+-- If the rule has no hint at the moment, or only one for wrong values (hint_if_unsafe), a timeout
+-- gets a hint of its own. So does a cluster that is not ready at first, from the second star on.
 
 local resp = include("database-replication", "resp.lua")
 local slots = include("database-replication", "slots.lua")
@@ -69,6 +72,19 @@ local SLACK_SECONDS = 2
 local PIPELINE_COMMANDS = 16
 -- A shard with fewer than about 100 slots may count as having none.
 local KEY_TRIES_MAX = 500
+
+local LAUNCH_HINT = [[The cluster did not become ready, although no fault had occurred. Does it
+  serve commands within 5 s when its nodes start with %s?]]
+local NO_LEADER_HINT = [[A majority was running and connected, but did not settle on one leader.
+  Do its members keep starting elections until one succeeds, whatever happened before?]]
+local NO_REPLY_HINT = [[A majority was running and connected, but the command did not succeed. Does
+  the leader bring each follower's log into line with its own, and does every node find it?]]
+local STALE_COPY_HINT = [[The node's copy did not catch up. Does the leader keep contacting each
+  follower, even without a new change, and tell it which entries are committed?]]
+
+local function default_hint(text)
+  if not has_hint() then hint(text) end
+end
 
 local Database = {}
 Database.__index = Database
@@ -141,10 +157,26 @@ function database.new(config)
   return db
 end
 
+-- Returns the variables that set a cluster apart.
+local function describe(db)
+  local settings = {}
+  for name, value in pairs(db:environment(db.nodes[1])) do
+    if name ~= "PEERS" then table.insert(settings, ('%s="%s"'):format(name, value)) end
+  end
+  table.sort(settings)
+  table.insert(settings, 1, table.concat(db.nodes, ", ") .. " in PEERS")
+  return table.concat(settings, ", and ")
+end
+
 function database.launch(config)
   local db = database.new(config)
-  db:start()
-  db:wait_until_ready()
+  local function launch()
+    db:start()
+    db:wait_until_ready()
+  end
+
+  -- The rules of the first star are about these very steps.
+  if current_star() == 1 then launch() else with_hint(LAUNCH_HINT:format(describe(db)), launch) end
   return db
 end
 
@@ -255,6 +287,7 @@ end
 local function check_final(node, command, reply, seconds)
   if resp.is_final(reply) then return reply end
   highlight()
+  default_hint(NO_REPLY_HINT)
   fail("%s did not complete %s within %g s. The last attempt got %s.",
     node, resp.describe(command), seconds, resp.show(reply))
 end
@@ -360,6 +393,7 @@ function Database:leader(shard, among, seconds)
   end)
 
   local names = table.concat(among, ", ")
+  if #leaders ~= 1 then default_hint(NO_LEADER_HINT) end
   check(#leaders > 0, "After %s s, none of %s has the line role:leader in INFO.", seconds, names)
   check(#leaders == 1, "After %s s, %s all report role:leader.",
     seconds, table.concat(leaders, ", "))
@@ -426,12 +460,15 @@ end
 -- Returns the key that it has written to each shard.
 function Database:wait_until_serving(nodes, seconds, shards)
   local left, probes = countdown(seconds or RECOVERY_SECONDS), {}
-  for _, shard in ipairs(shards or self.shards) do
-    probes[shard] = self:key_of(shard, "probe")
-    for _, node in ipairs(probes[shard] and flatten(nodes or self:running()) or {}) do
-      self:expect_retried(node, { "SET", probes[shard], "1" }, resp.OK, left())
+  nodes = flatten(nodes or self:running())
+  routine("a write succeeds through " .. table.concat(nodes, ", "), function()
+    for _, shard in ipairs(shards or self.shards) do
+      probes[shard] = self:key_of(shard, "probe")
+      for _, node in ipairs(probes[shard] and nodes or {}) do
+        self:expect_retried(node, { "SET", probes[shard], "1" }, resp.OK, left())
+      end
     end
-  end
+  end)
   return probes
 end
 
@@ -445,6 +482,7 @@ local function wait_for_copy(db, node, key, wanted, seconds, possible)
   if is_current then return end
 
   highlight()
+  default_hint(STALE_COPY_HINT)
   fail("After %g s, %s still replies to %s with %s instead of %s.",
     seconds, node, resp.describe(command), resp.show(reply), resp.show(wanted))
 end
@@ -452,14 +490,15 @@ end
 function Database:wait_until_ready(seconds)
   seconds = seconds or RECOVERY_SECONDS
   local left = countdown(seconds)
-  local probes = self:wait_until_serving(nil, seconds)
-
-  for _, shard in ipairs(self.shards) do
-    for _, node in ipairs(probes[shard] and self:running(self.members[shard]) or {}) do
-      wait_for_copy(self, node, probes[shard], "1", left() + COMMAND_SECONDS)
+  routine("the running nodes serve commands, and have caught up", function()
+    local probes = self:wait_until_serving(nil, seconds)
+    for _, shard in ipairs(self.shards) do
+      for _, node in ipairs(probes[shard] and self:running(self.members[shard]) or {}) do
+        wait_for_copy(self, node, probes[shard], "1", left() + COMMAND_SECONDS)
+      end
+      if not probes[shard] then self:leader(shard, nil, left()) end
     end
-    if not probes[shard] then self:leader(shard, nil, left()) end
-  end
+  end)
 end
 
 -- Expected contents

@@ -4,4 +4,5 @@ return {
   stage = "database-replication",
   title = "Database: replication",
   config = { nodes = { "n1", "n2", "n3" } },
+  ends_in_crash = true,
 }

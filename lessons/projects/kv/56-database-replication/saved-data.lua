@@ -3,6 +3,7 @@
 -- Each stage has a dataset.lua, which returns a table with these fields:
 --   stage, title    the stage's name and title
 --   config          a configuration for database.lua
+--   ends_in_crash   optional: the leader's log may end with a change that no other member has
 --   write(db)       optional: adds the stage's own state, after the common keys are written
 --   describe(db)    optional: tells a new `db` about that state, with db:record, db:record_move
 --                   and db.members. It sends nothing
@@ -13,6 +14,7 @@
 --                   exists, opens and verifies it, writes, restarts and verifies again
 --     options.required    the stage whose data must exist for a full star (default: the last)
 --     options.config      replaces the datasets' configuration
+--     options.elects      whether the members elect a leader, and so can start without the old one
 --     options.extend(db)  runs before the restart
 
 local database = include("database-replication", "database.lua")
@@ -26,6 +28,8 @@ local CHANGES = {
   { "SET", "back", "old" }, { "DEL", "back" }, { "SET", "back", "new" },
   { "SET", "a", "1" }, { "SET", "b", "2" }, { "SET", "c", "3" }, { "SET", "d", "4" },
 }
+
+local STRANDED_KEY = "stranded"
 
 -- Tracks the effect of a change, and returns its reply.
 local function record_change(db, command)
@@ -63,15 +67,36 @@ function saved.save(stage)
   db:kill()
   start_and_verify(db, dataset)
 
-  -- A later stage may elect any member, so each must have the whole log.
+  -- A later stage may elect any member, so each must have every committed change.
   sleep(1)
+  if dataset.ends_in_crash then
+    local leader, followers = db:leader()
+    db:kill(followers)
+    db:call(leader, { "SET", STRANDED_KEY, "1" }, 0.1)
+  end
   db:kill()
   local files = {}
   for _, node in ipairs(db.nodes) do files[node] = db.cluster:read_files(node) end
   save_data(stage, files)
 end
 
-local function open(dataset, files, config, extend)
+-- Holds two elections without the first member, which must then give up or share its last change.
+local function start_without_leader(db)
+  local others = database.without(db.members.a, db.members.a[1])
+  for round = 1, 2 do
+    db:start(others)
+    db:wait_until_serving(others, nil, { "a" })
+    if round == 1 then db:kill() end
+  end
+  db:start()
+  db:wait_until_ready()
+
+  db:record(STRANDED_KEY, (db:retry(others[1], { "GET", STRANDED_KEY })))
+  for _, node in ipairs(db.members.a) do db:verify_copy(node, { STRANDED_KEY }) end
+  db:kill()
+end
+
+local function open(dataset, files, config, options)
   note(("the nodes get the files that your program wrote in \"%s\""):format(dataset.title))
   local db = database.new(config)
   for _, node in ipairs(db.nodes) do db.cluster:write_files(node, files[node] or {}) end
@@ -80,13 +105,14 @@ local function open(dataset, files, config, extend)
 
   -- The files hold earlier probes, which would make a member seem to have caught up.
   db.key_count = 1000
+  if options.elects and dataset.ends_in_crash then start_without_leader(db) end
   start_and_verify(db, dataset)
 
   local node = db:running()[1]
   db:set(node, "name", "Grace")
   db:set(node, "back", null)
   db:set(node, "upgraded", "yes")
-  if extend then extend(db) end
+  if options.extend then options.extend(db) end
   db:kill()
   start_and_verify(db, dataset)
   db:kill()
@@ -110,7 +136,7 @@ function saved.open(stages, options)
     if files then
       local config = { cluster = cluster }
       setmetatable(config, { __index = options.config or dataset.config })
-      open(dataset, files, config, options.extend)
+      open(dataset, files, config, options)
     elseif dataset.stage == (options.required or stages[#stages]) then
       leave_out(("saved-data/ has no files from \"%s\". The check of that stage's second star "
         .. "creates them."):format(dataset.title))

@@ -267,6 +267,7 @@ local function check_slow_disk(db, role, early_hint)
 
   db:lose_power()
   if role == "follower" then promote(db, leader, slow) else db:start(slow, absent) end
+  db:wait_until_serving({ slow })
   local command = { "GET", key }
   reply = db:retry(slow, command)
   hint(is_early and early_hint or [[A process may be killed between a write and its sync. Does the

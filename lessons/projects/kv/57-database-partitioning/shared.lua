@@ -123,6 +123,18 @@ function shared.moving_back()
     shared.verify_everywhere(db)
   end
 
+  hint [[Does the source delete the keys of exactly the slots that have moved, at both ends of the
+    range?]]
+  local slot = slots.of(keys[1])
+  for _, neighbor in ipairs { slot - 1, slot + 1 } do
+    db:move("n1", neighbor, neighbor, "b", "a", 2)
+  end
+  db:move("n1", slot, slot, "b", "a", 2)
+  db:verify("n1", keys)
+  db:set("n1", keys[1], null)
+  db:move("n1", slot, slot, "a", "b", 2)
+  db:verify("n1", keys)
+
   hint [[Is every change of ownership synced before MOVESLOTS succeeds? SLOTS gives only the first
     owners, so a restarted node must prefer its own files.]]
   db:move("n1", 12288, 16383, "b", "a", 2)

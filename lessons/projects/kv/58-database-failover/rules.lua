@@ -6,6 +6,7 @@ local replication = include("database-replication", "shared.lua")
 local saved = include("database-replication", "saved-data.lua")
 local partitioning = include("database-partitioning", "shared.lua")
 local shared = include("database-failover", "shared.lua")
+local scenario = include("database-failover", "scenario.lua")
 local resp, OK = database.resp, database.OK
 
 local ONE_NODE, THREE_NODES = { nodes = { "n1" } }, { nodes = { "n1", "n2", "n3" } }
@@ -91,11 +92,12 @@ end, 1)
 rule("A single server still has the specified replies.", protocol.replies, 1)
 rule("Every node still routes every command.", partitioning.routing, 1)
 
+rule("A copy still counts only once it is synced.", replication.slow_disks)
 rule("A leader that is cut off acknowledges nothing, and is replaced.", shared.deposed_leader)
 
 rule("A deposed leader's command may still be committed, but only once.", function()
-  hint [[The next leader may have a deposed leader's entry, and commit it. Does the waiting client
-    get UNKNOWN rather than TRYAGAIN? Is its command never proposed a second time?]]
+  hint_if_unsafe [[The next leader may have a deposed leader's entry, and commit it. Does the
+    waiting client get UNKNOWN rather than TRYAGAIN? Is its command never proposed a second time?]]
   local db = database.launch(THREE_NODES)
   local leader, followers = db:leader()
 
@@ -113,8 +115,8 @@ rule("A deposed leader's command may still be committed, but only once.", functi
 end)
 
 rule("A member that has lost power does not follow a deposed leader again.", function()
-  hint [[Does a member sync its term before it responds, and load it at start-up? Does it refuse
-    entries from a leader with a lower term?]]
+  hint_if_unsafe [[Does a member sync its term before it responds, and load it at start-up? Does it
+    refuse entries from a leader with a lower term?]]
   local db = database.launch(THREE_NODES)
   local leader, followers = db:leader()
   db.cluster:partition { leader }
@@ -125,7 +127,9 @@ rule("A member that has lost power does not follow a deposed leader again.", fun
   db:lose_power(successor, others)
   db.cluster:heal()
   db:start(others)
-  db:set(leader, "y", "later")
+  with_hint("Does a deposed leader step down when a response has a higher term?", function()
+    db:set(leader, "y", "later")
+  end)
   db:verify(leader)
   db:start(successor)
   for _, node in ipairs(db.nodes) do db:verify_copy(node, nil, 5) end
@@ -134,8 +138,8 @@ end)
 rule("A leader that was paused returns no stale value.", shared.paused_leader)
 
 rule("A leader returns no stale value after its followers have restarted.", function()
-  hint [[If your leader reads under a lease, does a member refuse to vote for that long after it
-    starts? It has forgotten the heartbeat that granted the lease.]]
+  hint_if_unsafe [[If your leader reads under a lease, does a member refuse to vote for that long
+    after it starts? It has forgotten the heartbeat that granted the lease.]]
   local db = database.launch(THREE_NODES)
   for round = 1, 2 do
     local leader, followers = db:leader()
@@ -160,9 +164,11 @@ rule("A leader returns no stale value after its followers have restarted.", func
   end
 end)
 
+include("database-failover", "log-safety.lua")
+
 rule("A log with an older last term loses the election, even if it is longer.", function()
-  hint [[When you compare two logs for a vote, does the term of the last entry come first? The
-    length counts only if those terms are equal.]]
+  hint_if_unsafe [[A member had entries of a deposed leader at the end of its log. Does a follower
+    compare the term of the entry before the new ones, and not only its index?]]
   local db = database.launch(THREE_NODES)
   for round = 1, 2 do
     local leader, followers = db:leader()
@@ -177,6 +183,10 @@ rule("A log with an older last term loses the election, even if it is longer.", 
     db:kill()
     db.cluster:heal()
     start_in_turn(db, round, leader, others[1])
+    if db:leader() == leader then
+      hint_if_unsafe [[When you compare two logs for a vote, does the term of the last entry come
+        first? The length counts only if those terms are equal.]]
+    end
     db:verify(leader)
     db:start(successor)
     db:wait_until_ready()
@@ -184,8 +194,8 @@ rule("A log with an older last term loses the election, even if it is longer.", 
 end)
 
 rule("A leader that has just been elected returns no stale value.", function()
-  hint [[A new leader does not know which of its entries are committed. Does GET wait until an entry
-    of the leader's own term has been committed and applied?]]
+  hint_if_unsafe [[A new leader does not know which of its entries are committed. Does GET wait
+    until an entry of the leader's own term has been committed and applied?]]
   local db = database.launch(THREE_NODES)
   local leader, followers = db:leader()
 
@@ -197,19 +207,23 @@ rule("A leader that has just been elected returns no stale value.", function()
   db.cluster:delay(DELAY_SECONDS)
   db:start(followers)
 
-  local readers, deadline = {}, now() + 5 + db.slack
-  local is_served = false
-  while not is_served and now() < deadline do
-    -- A new reader arrives in every round trip, because earlier ones may be waiting.
-    local reader = db:client("reader", followers[1])
-    reader:send { "GET", "x" }
-    table.insert(readers, reader)
-    sleep(2 * DELAY_SECONDS)
-    is_served = db:info(followers[1]).role == "leader" and db:call(followers[1], { "GET", "x" })
-    if is_served and resp.is_final(is_served) then
-      db:check_value(followers[1], { "GET", "x" }, is_served)
-    end
+  -- A new reader arrives in every round trip, because earlier ones may be waiting.
+  local readers = {}
+  local function read()
+    table.insert(readers, db:client("reader", followers[1]))
+    readers[#readers]:send { "GET", "x" }
   end
+
+  local deadline = now() + 5 + db.slack
+  while db:info(followers[1]).role ~= "leader" and now() < deadline do
+    read()
+    sleep(2 * DELAY_SECONDS)
+  end
+
+  -- The leader then hears from its follower, but needs longer to commit than most reads wait.
+  scenario.slow_down(db, followers[2], followers[1], 2, function(step)
+    if step <= 4 then read() end
+  end)
 
   for _, reader in ipairs(readers) do
     local reply = reader:await(DELAY_SECONDS)
@@ -234,9 +248,7 @@ rule("A majority serves while the third member is cut off, and after it returns.
   db:verify(followers[1])
 end)
 
-include("database-failover", "safety.lua")
-
-rule("The leader's copy survives a power loss.", replication.power_loss)
+include("database-failover", "election-safety.lua")
 
 rule("ONCE executes a command once, and repeats its reply.", function()
   hint [[Does ONCE execute the command that follows the client and the number, and return its
@@ -283,8 +295,8 @@ rule("ONCE executes a command once, and repeats its reply.", function()
 end)
 
 rule("A retry that overlaps the first attempt has no further effect.", function()
-  hint [[A retry may arrive before the first attempt is committed, so both get into the log. Do you
-    look for a duplicate when an entry is applied?]]
+  hint_if_unsafe [[A retry may arrive before the first attempt is committed, so both get into the
+    log. Do you look for a duplicate when an entry is applied?]]
   local db = database.launch(THREE_NODES)
   local leader, followers = db:leader()
   db.cluster:delay(DELAY_SECONDS)
@@ -395,6 +407,7 @@ end, 3)
 
 rule("The cluster opens the files of the earlier stages.", function()
   hint [[Can your program still read the files that it wrote in the earlier stages? If their entries
-    have no term, give them all the same one.]]
-  saved.open { "database-replication", "database-partitioning" }
+    have no term, give them all the same one, below that of any election. The old leader's last
+    entry may be on no other node.]]
+  saved.open({ "database-replication", "database-partitioning" }, { elects = true })
 end, 3)

@@ -2,6 +2,7 @@
 
 local database = include("database-replication", "database.lua")
 local long_life = include("database-long-life", "long-life.lua")
+local scenario = include("database-failover", "scenario.lua")
 local resp, without = database.resp, database.without
 local change, expect_members = long_life.change, long_life.expect_members
 
@@ -66,6 +67,12 @@ rule("A new member gets all data, and counts toward majorities.", function()
   db:wait_until_serving()
   db:verify("n3")
 
+  hint [[A restarted node does not know which entries are committed. Does it use the latest members
+    in its log all the same, in elections too (requirement 7)?]]
+  db:lose_power()
+  db:start("n2", "n3")
+  db:wait_until_serving()
+
   hint [[SHARDS gives only the first members. Does a restarted node take the current ones from its
     log, or from its snapshot if that entry has been discarded (requirements 4 and 7)?]]
   long_life.fill_log(db, "n2")
@@ -73,6 +80,45 @@ rule("A new member gets all data, and counts toward majorities.", function()
   db:start("n2", "n3")
   expect_members(db, "n2", "a")
   db:verify("n3")
+end)
+
+rule("A member learns of a change of members from a snapshot.", function()
+  hint [[A snapshot may cover a change of members that a follower has missed. Does the leader send
+    its members too, and does the follower adopt them (requirement 4)?]]
+  local db = database.launch { shards = "a=n1,n2,n3", spares = "a=n4", env = SMALL_LOG }
+  local leader, followers = db:leader()
+  local late = followers[1]
+  db:kill(late)
+  change(db, leader, { "ADDMEMBER", "a", "n4" })
+  long_life.fill_log(db, leader)
+  db:start(late)
+  db:verify_copy(late, nil, 5)
+
+  -- These two are a majority of the first members, but not of the current ones.
+  db:kill(leader, "n4")
+  db:catch_leader({ late }, 3)
+  expect_no_majority(db, late, "only two of the four members were running")
+end)
+
+rule("A deposed leader does not report outdated members.", function()
+  hint_if_unsafe [[MEMBERS is a read like any other. Does the leader confirm with a majority that it
+    still leads, before it replies?]]
+  local db = database.launch(THREE_NODES)
+  local leader, followers = db:leader()
+
+  -- A new process may campaign at once, and so win before the old leader gives up.
+  db:pause(leader)
+  db.cluster:partition { leader }
+  db:kill(followers)
+  db:start(followers)
+  change(db, db:leader("a", followers), { "REMOVEMEMBER", "a", leader })
+  db:resume(leader)
+
+  local command = { "MEMBERS", "a" }
+  local reply = db:call(leader, command, 0.5)
+  if resp.is_final(reply) and not resp.is_error(reply) and #reply ~= #followers then
+    db:check_reply(leader, command, reply, followers)
+  end
 end)
 
 rule("A leader can be removed, and then no longer counts.", function()
@@ -104,6 +150,21 @@ rule("A leader can be removed, and then no longer counts.", function()
   change(db, leader, { "ADDMEMBER", "a", removed })
   db:set(removed, "later", "yes")
   db:verify_copy(removed, nil, 5)
+end)
+
+rule("A shard recovers from a crash during the removal of its leader.", function()
+  hint [[A leader's removal may be in its own log alone, so that no other member can win. May a node
+    still campaign while its removal is uncommitted (requirement 7)?]]
+  local db = database.launch { nodes = { "n1", "n2" } }
+  local leader, followers = db:leader()
+  sleep(0.1)
+  db.cluster:stall_syncs(followers[1])
+  db:client("operator", leader):send { "REMOVEMEMBER", "a", leader }
+  sleep(0.3)
+
+  db:lose_power()
+  db:start()
+  db:wait_until_serving()
 end)
 
 rule("A node that has missed its removal does not disrupt the shard.", function()
@@ -197,6 +258,35 @@ rule("An isolated leader cannot remove the other members.", function()
   check_change_is_undone(db, leader, followers)
 end)
 
+rule("A change does not begin while the previous one is uncommitted.", function()
+  hint [[A change may stay uncommitted after its client has given up. Does the leader refuse the
+    next one until then, whoever is waiting (requirement 7)?]]
+  local db = database.launch { nodes = THREE_NODES.nodes }
+  local leader, followers = db:leader()
+  local absent, slow = unpack(followers)
+
+  -- The slow follower keeps responding, but takes long to reach the first removal.
+  db.cluster:partition { absent }
+  db.cluster:hold(slow, leader, 0.5, true)
+  scenario.send_backlog(db, leader, 28)
+  local operators = { db:client("operator 1", leader), db:client("operator 2", leader) }
+  scenario.slow_down(db, slow, leader, 3.5, function(step)
+    if step == 1 then operators[1]:send { "REMOVEMEMBER", "a", absent } end
+    if step == 50 then operators[2]:send { "REMOVEMEMBER", "a", slow } end
+  end)
+  if not resp.same(operators[2]:await(0), resp.OK) then return end
+
+  -- If the leader is now the only member, the other two must not form a majority.
+  db.cluster:heal()
+  db.cluster:partition { leader }
+  db:kill(followers)
+  db:start(followers)
+  local reply = db:call(leader, { "MEMBERS", "a" })
+  if resp.same(reply, { leader }) and db:catch_leader(followers, 3) then
+    expect_no_majority(db, slow, "it had been removed, and could not reach the only member")
+  end
+end)
+
 -- Lets a write that fills the log commit while a removal is in the leader's log alone. The times
 -- of the write, the removal and the cut are in seconds, with 0.03 s for each message.
 local function compact_during_change(write_at, removal_at, cut_at)
@@ -206,11 +296,16 @@ local function compact_during_change(write_at, removal_at, cut_at)
   local leader, followers = db:leader()
   db.cluster:delay(0.03)
 
-  -- The value fills a batch of a usual size, so the removal follows in another request.
-  local write = { "SET", "filler", long_life.random_bytes(300 * 1024) }
+  -- The values fill a batch of a usual size, so the removal follows in another request.
+  local writers = {}
+  for index = 1, 4 do writers[index] = db:client("writer " .. index, leader) end
+  local function write()
+    for _, writer in ipairs(writers) do writer:send { "SET", "filler", ("f"):rep(64 * 1024) } end
+  end
+
   local removal = { "REMOVEMEMBER", "a", followers[1] }
   local steps = {
-    { write_at, function() db:client("writer", leader):send(write) end },
+    { write_at, write },
     { removal_at, function() db:client("operator", leader):send(removal) end },
     { cut_at, function() db.cluster:cut({ leader }, followers) end },
   }

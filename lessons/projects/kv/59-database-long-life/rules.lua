@@ -2,6 +2,7 @@
 
 local database = include("database-replication", "database.lua")
 local saved = include("database-replication", "saved-data.lua")
+local partitioning = include("database-partitioning", "shared.lua")
 local failover = include("database-failover", "shared.lua")
 local long_life = include("database-long-life", "long-life.lua")
 
@@ -9,6 +10,7 @@ include("database-long-life", "snapshots.lua")
 include("database-long-life", "members.lua")
 
 rule("A leader that is cut off still acknowledges nothing.", failover.deposed_leader)
+rule("Slots still move with their keys, also back.", partitioning.moving_back)
 
 rule("A compacted database with new members restarts, and squall saves its files.", function()
   hint [[Do the keys, the replies for ONCE and the members all survive compaction and a restart
@@ -20,6 +22,7 @@ rule("The cluster opens and compacts the files of the earlier stages.", function
   hint [[Can recovery read a directory that has no snapshot, and whose log starts at the first
     entry? Its members are those in SHARDS (requirement 10).]]
   saved.open({ "database-replication", "database-partitioning", "database-failover" }, {
+    elects = true,
     extend = function(db)
       db.config.env = long_life.SMALL_LOG
       db:kill()

@@ -2,6 +2,7 @@
 
 local database = include("database-replication", "database.lua")
 local long_life = include("database-long-life", "long-life.lua")
+local scenario = include("database-failover", "scenario.lua")
 local resp, slots, fill_log = database.resp, database.slots, long_life.fill_log
 
 local SMALL_LOG = long_life.SMALL_LOG
@@ -9,21 +10,28 @@ local ONE_NODE = { nodes = { "n1" }, env = SMALL_LOG }
 local THREE_NODES = { nodes = { "n1", "n2", "n3" }, env = SMALL_LOG }
 local TWO_SHARDS = { shards = "a=n1 b=n2", slots = "0-8191=a 8192-16383=b", env = SMALL_LOG }
 local KIB = 1024
+local EMPTY_LOG_HINT = [[A compacted log may be empty. Do elections and consistency checks then use
+  the index and the term of the snapshot's last entry (requirement 2)?]]
 
--- Writes about twice as much as the files may hold, and checks their size on the running nodes.
-local function check_bounded(db, writer)
-  local keys, value_bytes = {}, 8 * KIB
-  for index = 1, 80 do keys[index] = "k" end
-  db:load(writer, keys, value_bytes)
+-- Checks the size of the running nodes' files, if each shard has had only one large value.
+local function check_size(db, value_bytes)
   sleep(5 + db.slack)
 
   -- The other keys are the small ones that showed that the nodes were ready.
   local limit = long_life.size_limit(value_bytes + KIB)
   for _, node in ipairs(db:running()) do
     local bytes = long_life.disk_bytes(db.cluster, node)
-    check(bytes <= limit, "%s holds 8 KiB of keys and values, but its files take %s KiB. "
-      .. "The limit is %s KiB.", node, math.ceil(bytes / KIB), limit / KIB)
+    check(bytes <= limit, "%s has held %s KiB of keys and values, but its files take %s KiB. "
+      .. "The limit is %s KiB.", node, value_bytes / KIB, math.ceil(bytes / KIB), limit / KIB)
   end
+end
+
+-- Writes about twice as much as the files may hold, and checks their size.
+local function check_bounded(db, writer)
+  local keys, value_bytes = {}, 8 * KIB
+  for index = 1, 80 do keys[index] = "k" end
+  db:load(writer, keys, value_bytes)
+  check_size(db, value_bytes)
   db:verify(writer)
 end
 
@@ -69,8 +77,7 @@ rule("Leaders and followers compact their logs while a member is down.", functio
   db:kill(followers[1])
   check_bounded(db, leader)
 
-  hint [[A compacted log may be empty. Do elections and consistency checks then use the index and
-    the term of the snapshot's last entry (requirement 2)?]]
+  hint(EMPTY_LOG_HINT)
   db:kill()
   db:start(leader, followers[2])
   db:wait_until_serving()
@@ -98,7 +105,7 @@ rule("A member that needs discarded entries catches up from a snapshot.", functi
   -- The restart discards any entries that remain only in memory.
   db:lose_power(leader, other)
   db:start()
-  db:wait_until_serving({ leader, other })
+  with_hint(EMPTY_LOG_HINT, function() db:wait_until_serving({ leader, other }) end)
   db.cluster:heal()
   db:verify_copy(late, nil, 5)
 
@@ -153,6 +160,114 @@ rule("A snapshot replaces the uncommitted entries of a deposed leader.", functio
   db:verify_copy(leader)
 end)
 
+rule("A compaction keeps the changes that are not committed yet.", function()
+  hint [[A snapshot ends at the last applied entry, but the log may go on. Does compaction keep the
+    later entries, on leaders and on followers (requirement 4)?]]
+  local db = database.launch(THREE_NODES)
+  local leader = db:leader()
+  db.cluster:delay(scenario.DELAY_SECONDS)
+
+  -- Each write arrives before the previous one is committed.
+  for index = 1, 10 do
+    scenario.begin_set(db, leader, "k" .. index, tostring(index):rep(2 * KIB))
+    sleep(scenario.DELAY_SECONDS)
+  end
+  scenario.collect_replies(db, 1)
+  scenario.compare_copies(db)
+end)
+
+rule("A member may compact its log just after a change of leader.", function()
+  hint [[The last entry of a snapshot may be older than the current term, and than the entries after
+    it. Does the snapshot have that entry's own term? Do the later ones stay (requirement 4)?]]
+  local db = database.launch(THREE_NODES)
+  local leader, followers = db:leader()
+  local late = followers[1]
+
+  -- This follower gets an entry that fills its log, but does not learn that it is committed.
+  db.cluster:delay(scenario.DELAY_SECONDS)
+  scenario.begin_set(db, leader, "large", ("x"):rep(64 * KIB))
+  scenario.await_disk_change(db, { late }, 1)
+  db:kill(late)
+  sleep(0.5)
+
+  -- It learns that from the next leader, together with entries that only these two have.
+  db:kill(leader)
+  db:start(leader)
+  local running = db:running()
+  local successor = db:catch_leader(running, 5) or db:leader("a", running)
+  local other = database.without(running, successor)[1]
+  db:lose_power(other)
+  scenario.begin_set(db, successor, "x", "1")
+  sleep(0.1)
+  db:start(late)
+  scenario.collect_replies(db, 1)
+
+  db:lose_power(successor)
+  db.cluster:heal()
+  db:start(other)
+  db:wait_until_serving()
+  scenario.compare_copies(db)
+end)
+
+rule("A member may get the same snapshot twice.", function()
+  hint [[If the response to a snapshot is lost, the leader sends it again. Does a follower that
+    already has it report success, so that replication goes on (requirement 3)?]]
+  local db = database.launch(THREE_NODES)
+  local leader, followers = db:leader()
+  local late = followers[1]
+  db:pause(late)
+  fill_log(db, leader)
+  for _, key in ipairs { "later", "last" } do db:set(leader, key, "yes") end
+
+  -- The follower first responds to an ordinary request, and then to the snapshot.
+  db.cluster:delay(scenario.DELAY_SECONDS)
+  db:resume(late)
+  sleep(scenario.DELAY_SECONDS)
+  db.cluster:hold(late, leader, 2)
+  sleep(2)
+
+  db.cluster:heal()
+  db:verify_copy(late, nil, 5)
+end)
+
+rule("A snapshot that arrives late does not undo later changes.", function()
+  hint [[A snapshot that the leader has given up on may arrive after newer entries. Does a follower
+    ignore one that it has passed, and keep the entries after it (requirement 3)?]]
+  local db = database.launch(THREE_NODES)
+  local leader, followers = db:leader()
+  local late, other = unpack(followers)
+  db:kill(late)
+  fill_log(db, leader)
+
+  -- The delay lets the rule hold the leader's first connection before it carries any data.
+  db.cluster:delay(scenario.DELAY_SECONDS)
+  db:start(late)
+  local arrival = now() + (fast_forward() and 6 or 1)
+  for step = 1, 20 do
+    db.cluster:hold(leader, late, math.max(arrival - now(), 0), step > 1)
+    sleep(scenario.DELAY_SECONDS)
+  end
+  db.cluster:heal()
+  sleep(math.max(arrival - 0.1 - now(), 0))
+
+  -- Only that follower gets this write, and the leader is gone when the old requests arrive.
+  db.cluster:partition { other }
+  scenario.begin_set(db, leader, "x", "1")
+  scenario.collect_replies(db, 0.05)
+  db:lose_power(leader)
+  sleep(0.2)
+
+  db.cluster:heal()
+  db:wait_until_serving()
+  scenario.compare_copies(db)
+end)
+
+rule("A member that has compacted its log does not follow a deposed leader.", function()
+  hint_if_unsafe [[If the term and the vote share a file with the log, does compaction keep them?
+    Does a member still refuse a lower term after a restart (requirement 4)?]]
+  scenario.deposed_leader_meets_follower(THREE_NODES, fill_log)
+end)
+
 rule("The replies for ONCE, and the owners of slots, survive compaction.", function()
   hint [[Does the snapshot hold everything that applying an entry can change? That includes the
     slots that the shard owns (requirement 4).]]
@@ -176,6 +291,26 @@ rule("The replies for ONCE, and the owners of slots, survive compaction.", funct
     latest number and reply (requirement 4)?]]
   db:expect_retried("n1", increment, 5)
   db:verify("n1", { counter })
+end)
+
+rule("The files stay small while slots move back and forth.", function()
+  hint [[Does a shard keep anything of the keys that it has handed over, or count them in the size
+    at which it compacts (requirement 1)?]]
+  local db = database.launch(TWO_SHARDS)
+  local key, value_bytes = slots.key_in(0, 4095), 64 * KIB
+  local slot = slots.of(key)
+  db:load("n1", { key }, value_bytes)
+
+  for _ = 1, 4 do
+    routine("a slot moves to the other shard and back, three times", function()
+      for _ = 1, 3 do
+        db:move("n1", slot, slot, "a", "b")
+        db:move("n1", slot, slot, "b", "a")
+      end
+    end)
+    check_size(db, value_bytes)
+    if not fast_forward() then break end
+  end
 end)
 
 rule("A move that is in progress survives compaction.", function()
@@ -203,6 +338,36 @@ rule("A move that is in progress survives compaction.", function()
     db:move("n1", first, last, "a", "b", 10)
     for _, node in ipairs(db.nodes) do db:verify(node) end
   end
+end)
+
+rule("A snapshot ends a move that its follower has seen begin.", function()
+  hint [[Does a snapshot from the leader replace all of the state, even a move that the follower
+    takes for unfinished (requirement 4)?]]
+  local db = database.launch {
+    shards = "a=n1,n2,n3 b=n4", slots = TWO_SHARDS.slots, env = SMALL_LOG,
+  }
+  local leader, followers = db:leader("a")
+  local late, keys = followers[1], slots.keys_in(0, 2047, 2)
+  db:load(leader, keys, 10)
+
+  db:pause("n4")
+  db:client("operator", leader):send { "MOVESLOTS", 0, 2047, "a", "b" }
+  sleep(0.4)
+  db:pause(late)
+  db:resume("n4")
+  db:move(leader, 0, 2047, "a", "b", 10)
+  db:move(leader, 0, 2047, "b", "a")
+  fill_log(db, leader, slots.key_in(4096, 8191, "filler"))
+  db:resume(late)
+  db:wait_until_ready()
+
+  -- As the only member, that follower must lead.
+  for _, member in ipairs { followers[2], leader } do
+    long_life.change(db, late, { "REMOVEMEMBER", "a", member })
+  end
+  db:wait_until_serving()
+  sleep(1)
+  db:verify(late, keys)
 end)
 
 rule("No acknowledged change is lost if the power fails during a compaction.", function()
@@ -240,5 +405,29 @@ rule("A member catches up with 2 MiB of data.", function()
   for index = 1, 48 do db:set(leader, "k" .. index % 32, bytes:sub(index)) end
 
   db:start(followers[1])
+  db:verify_copy(followers[1], nil, 10)
+
+  hint [[A transfer may be cut short, and the next one may repeat its parts, or be of another
+    snapshot. Does a follower check the snapshot and the offset of each part (requirement 8)?]]
+  leader, followers = db:leader()
+  db:kill(followers[1])
+  for index = 1, 96 do db:set(leader, "k" .. index % 32, bytes:sub(index + 48)) end
+  db.cluster:delay(0.05)
+  db:start(followers[1])
+  sleep(0.7)
+
+  db:pause(followers[1])
+  db.cluster:heal()
+  db:kill(leader)
+  db:start(leader)
+  for index = 1, 96 do db:set(followers[2], "k" .. index % 32, bytes:sub(index + 144)) end
+
+  -- The new transfer loses a response, so the leader repeats a part.
+  db.cluster:delay(0.05)
+  db:resume(followers[1])
+  sleep(0.8)
+  db.cluster:hold(followers[1], (db:leader()), 2)
+  sleep(2)
+  db.cluster:heal()
   db:verify_copy(followers[1], nil, 10)
 end, 3)
