@@ -19,6 +19,7 @@ from pathlib import Path
 from typing import Any
 
 import tomllib
+from unswitch import unswitch
 
 ROOT = Path(__file__).resolve().parents[2]
 sys.path[:0] = [str(ROOT / "tests"), str(ROOT / "benches/bugs")]
@@ -26,12 +27,16 @@ sys.path[:0] = [str(ROOT / "tests"), str(ROOT / "benches/bugs")]
 from harness.lessons import SOURCES, mistakes, node_lessons, started
 from hunt import BROKEN, LAYOUTS, Variant, load_bugs, prepare
 
-# The seed of the shuffle, and that of the lessons' checks.
-DRAW_SEED = 2
+HELD_OUT_FILE = Path(__file__).with_name("held-out-bugs.txt")
+# The seeds of the shuffles of mistakes and of bugs, and that of the lessons' checks.
+MISTAKE_SEED = 2
+BUG_SEED = 158
 CHECK_SEED = 1
-# The number of findings from each language's lessons, and from its planted bugs.
-HELD_OUT_COUNTS = {"python": (10, 7), "typescript": (10, 4), "go": (10, 4)}
-DEVELOPMENT_COUNTS = {"python": (36, 24), "typescript": (8, 6), "go": (6, 6)}
+# The number of findings from each language's lessons.
+HELD_OUT_MISTAKES = {"python": 10, "typescript": 10, "go": 10}
+DEVELOPMENT_MISTAKES = {"python": 36, "typescript": 8, "go": 6}
+# These are in proportion to each language's planted bugs.
+HELD_OUT_BUGS = {"python": 16, "javascript": 4, "go": 4}
 # Hints for finding codes, such as a malformed reply, and for anomalies of performance.
 IGNORED_HINTS = re.compile(r"SQ\d+|low-goodput|unbalanced|too-many-moved")
 
@@ -66,8 +71,7 @@ class Mistake:
 
         solution = self.lesson / "solution" / self.language / source.name
         correct = solution.read_text().splitlines(keepends=True)
-        diff = difflib.unified_diff(correct, faulty, "correct", source.name)
-        (directory / "mistake.diff").write_text("".join(diff))
+        write_diff(correct, faulty, source.name, directory)
         return {
             "language": self.language,
             "description": f"Lesson {self.lesson.name}: {self.key.replace('-', ' ')}",
@@ -88,7 +92,7 @@ class Mistake:
 
 @dataclass(frozen=True)
 class PlantedBug:
-    """A bug of benches/bugs, which an argument selects."""
+    """A bug of benches/bugs, written out without its switches."""
 
     variant: Variant
 
@@ -105,29 +109,36 @@ class PlantedBug:
         return f"{self.language}-{self.variant}".replace("/", "-")
 
     def install(self, squall: str, directory: Path) -> dict[str, Any]:
-        """Writes the program and its switches, and returns their fields of finding.json."""
+        """Writes the program and its diff, and returns their fields of finding.json."""
         source = self.variant.program.source
         with prepare(squall, self.variant.program) as sandbox:
             shutil.copytree(sandbox.directory, directory / "program")
 
-        # The first mention is in the list of valid arguments.
-        lines = source.read_text().splitlines()
-        switches = [number for number, it in enumerate(lines, 1) if f'"{self.key}"' in it][1:]
-        listing = "".join(f"{source.name}:{it}: {lines[it - 1].strip()}\n" for it in switches)
-        (directory / "mistake.diff").write_text(f"An argument switches these lines:\n{listing}")
+        correct = unswitch(source.read_text(), None).text
+        faulty = unswitch(source.read_text(), self.key)
+        (directory / "program" / source.name).write_text(faulty.text)
+        write_diff(correct.splitlines(True), faulty.text.splitlines(True), source.name, directory)
 
         bugs = tomllib.loads((source.parent / "bugs.toml").read_text())["bug"]
         return {
             "language": self.language,
             "description": next(it["mistake"] for it in bugs if it["name"] == self.key),
             "source": source.name,
-            "faulty_lines": switches,
+            "faulty_lines": faulty.faulty_lines,
         }
 
     def find(self, squall: str, program: Path) -> list[str] | None:
         """Returns the arguments that reproduce the failure, if there is one."""
-        copy_plan(self.variant.program.source.parent / "plans" / f"{self.key}.json", program)
+        saved = self.variant.program.source.parent / "plans" / f"{self.key}.json"
+        plan = json.loads(saved.read_text())
+        del plan["knobs"]["args"]
+        write_plan(plan, program)
         return shrink(squall, program, "plan.json")
+
+
+def write_diff(correct: list[str], faulty: list[str], name: str, directory: Path) -> None:
+    diff = difflib.unified_diff(correct, faulty, "correct", name)
+    (directory / "mistake.diff").write_text("".join(diff))
 
 
 def changed_lines(correct: list[str], faulty: list[str]) -> list[int]:
@@ -147,8 +158,11 @@ def run(squall: str, program: Path, *arguments: str) -> subprocess.CompletedProc
 
 
 def copy_plan(path: Path, program: Path) -> None:
+    write_plan(json.loads(path.read_text()), program)
+
+
+def write_plan(plan: dict[str, Any], program: Path) -> None:
     """Writes plan.json with a relative path to the program, so that the finding can be moved."""
-    plan = json.loads(path.read_text())
     script = next(program.glob("node.*"), None)
     plan["knobs"]["bin"] = f"./{script.name}" if script else "."
     (program / "plan.json").write_text(json.dumps(plan, indent=2) + "\n")
@@ -192,74 +206,123 @@ def collect(squall: str, candidate: Mistake | PlantedBug, directory: Path) -> bo
     return True
 
 
-def shuffled_groups() -> Iterator[tuple[Iterator[Mistake | PlantedBug], int, int]]:
-    """Yields each language's mistakes and bugs, with their held-out and development counts."""
-    for language in SOURCES:
-        listed = [
-            Mistake(lesson, language, entry)
-            for lesson in node_lessons().values()
-            for entry in mistakes(lesson, language)
-        ]
-        listed = [it for it in listed if it.is_wrong_behavior()]
-        random.Random(DRAW_SEED).shuffle(listed)
+def draw(squall: str, candidate: Mistake | PlantedBug, out: Path) -> bool:
+    """Collects a finding unless it exists already, and returns whether there is one."""
+    directory = out.resolve() / candidate.name
+    if (directory / "finding.json").exists():
+        return True
 
-        bug_language = "javascript" if language == "typescript" else language
-        planted = map(PlantedBug, load_bugs(ROOT / "benches/bugs"))
-        bugs = [it for it in planted if it.language == bug_language]
-        random.Random(DRAW_SEED).shuffle(bugs)
+    # An interrupted draw may have left an incomplete finding.
+    shutil.rmtree(directory, ignore_errors=True)
+    if collect(squall, candidate, directory):
+        return True
 
-        groups = (iter(listed), iter(bugs))
-        yield from zip(groups, HELD_OUT_COUNTS[language], DEVELOPMENT_COUNTS[language], strict=True)
+    print(f"not found: {candidate.name}", flush=True)
+    shutil.rmtree(directory)
+    return False
 
 
-def draw(
-    squall: str, group: Iterator[Mistake | PlantedBug], count: int, excluded: set[str], out: Path
+def planted_bugs() -> list[PlantedBug]:
+    return [PlantedBug(variant) for variant in load_bugs(ROOT / "benches/bugs")]
+
+
+def choose_held_out_bugs() -> list[PlantedBug]:
+    """Returns a new held-out set."""
+    chosen = []
+    for language, count in HELD_OUT_BUGS.items():
+        bugs = [bug for bug in planted_bugs() if bug.language == language]
+        random.Random(BUG_SEED).shuffle(bugs)
+        chosen += bugs[:count]
+    return chosen
+
+
+def draw_bugs(squall: str, held_out: Path, development: Path | None, jobs: int) -> None:
+    """Collects the listed bugs in `held_out`, and all others in `development`."""
+    names = set(HELD_OUT_FILE.read_text().split())
+    bugs = {str(bug.variant): bug for bug in planted_bugs()}
+    if unknown := names - bugs.keys():
+        sys.exit(f"{HELD_OUT_FILE.name} lists unknown bugs: {', '.join(sorted(unknown))}")
+
+    for chosen, out in ((names, held_out), (bugs.keys() - names, development)):
+        if out:
+            with ThreadPoolExecutor(jobs) as pool:
+                draws = [pool.submit(draw, squall, bugs[name], out) for name in sorted(chosen)]
+            count = sum(future.result() for future in draws)
+            print(f"{out}: {count} of {len(chosen)} bugs", flush=True)
+
+
+def shuffled_mistakes(language: str) -> Iterator[Mistake]:
+    listed = [
+        Mistake(lesson, language, entry)
+        for lesson in node_lessons().values()
+        for entry in mistakes(lesson, language)
+    ]
+    listed = [mistake for mistake in listed if mistake.is_wrong_behavior()]
+    random.Random(MISTAKE_SEED).shuffle(listed)
+    return iter(listed)
+
+
+def draw_next_mistakes(
+    squall: str, group: Iterator[Mistake], count: int, excluded: set[str], out: Path
 ) -> list[str]:
     """Collects the group's next `count` findings, and returns their keys."""
     keys = []
-    for candidate in group:
-        if candidate.key in excluded:
-            continue
-
-        directory = out.resolve() / candidate.name
-        if not (directory / "finding.json").exists():
-            # An interrupted draw may have left an incomplete finding.
-            shutil.rmtree(directory, ignore_errors=True)
-            if not collect(squall, candidate, directory):
-                print(f"not found: {candidate.name}", flush=True)
-                shutil.rmtree(directory)
-                continue
-
-        keys.append(candidate.key)
+    for mistake in group:
+        if mistake.key not in excluded and draw(squall, mistake, out):
+            keys.append(mistake.key)
         if len(keys) == count:
             return keys
-    sys.exit(f"a group has only {len(keys)} of {count} findings for {out}")
+    sys.exit(f"a language has only {len(keys)} of {count} mistakes for {out}")
+
+
+def draw_mistakes(squall: str, held_out: Path, development: Path | None, jobs: int) -> None:
+    excluded = set(Path(__file__).with_name("excluded.txt").read_text().split())
+    groups = {language: shuffled_mistakes(language) for language in SOURCES}
+
+    # Both sets consume the same iterators, so the second continues where the first ended.
+    for counts, out in ((HELD_OUT_MISTAKES, held_out), (DEVELOPMENT_MISTAKES, development)):
+        if out:
+            with ThreadPoolExecutor(jobs) as pool:
+                draws = [
+                    pool.submit(draw_next_mistakes, squall, group, counts[language], excluded, out)
+                    for language, group in groups.items()
+                ]
+            keys = [key for future in draws for key in future.result()]
+            excluded.update(keys)
+            print(f"{out}: {len(keys)} mistakes", flush=True)
 
 
 def main() -> None:
+    kinds = {"bugs": draw_bugs, "mistakes": draw_mistakes}
+
     parser = argparse.ArgumentParser(description=__doc__)
     add = parser.add_argument
-    add("squall", metavar="SQUALL", help="the squall binary whose reports are the baseline")
-    add("held_out", metavar="HELD_OUT", type=Path, help="directory for the held-out set")
-    add("development", metavar="DEVELOPMENT", type=Path, help="directory for the development set")
+    add("squall", metavar="SQUALL", nargs="?", help="the binary whose reports are the baseline")
+    add("held_out", metavar="HELD_OUT", type=Path, nargs="?", help="the held-out set's directory")
+    add(
+        "development",
+        metavar="DEVELOPMENT",
+        type=Path,
+        nargs="?",
+        help="the development set's directory; without one, that set is not drawn",
+    )
+    add("--kind", choices=kinds, help="draw only this kind of finding")
+    add("--jobs", metavar="N", type=int, default=os.cpu_count(), help="findings drawn at once")
+    add("--choose-bugs", action="store_true", help="only print a new held-out set of bugs")
     options = parser.parse_args()
 
+    if options.choose_bugs:
+        print(*(bug.variant for bug in choose_held_out_bugs()), sep="\n")
+        return
+    if not options.held_out:
+        parser.error("name an executable and a directory")
     if not (squall := shutil.which(options.squall)):
         parser.error(f"{options.squall} is not an executable")
-    squall = os.path.abspath(squall)
+    if options.jobs < 1:
+        parser.error("--jobs must be positive")
 
-    excluded = set(Path(__file__).with_name("excluded.txt").read_text().split())
-    shuffled = list(shuffled_groups())
-    held_out = [(group, count) for group, count, _ in shuffled]
-    development = [(group, count) for group, _, count in shuffled]
-
-    # Both sets consume the same iterators, so the second continues where the first ended.
-    with ThreadPoolExecutor(os.cpu_count()) as pool:
-        for groups, out in ((held_out, options.held_out), (development, options.development)):
-            draws = [pool.submit(draw, squall, it, count, excluded, out) for it, count in groups]
-            keys = [key for it in draws for key in it.result()]
-            excluded.update(keys)
-            print(f"{out}: {len(keys)} findings", flush=True)
+    for kind in [options.kind] if options.kind else kinds:
+        kinds[kind](os.path.abspath(squall), options.held_out, options.development, options.jobs)
 
 
 if __name__ == "__main__":

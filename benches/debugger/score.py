@@ -1,10 +1,11 @@
 #!/usr/bin/env python3
-"""Measures how many stories show a faulty line, and how long they are (see README.md)."""
+"""Measures how often stories show a faulty line, compared with chance (see README.md)."""
 
 from __future__ import annotations
 
 import argparse
 import json
+import math
 import os
 import re
 import shutil
@@ -69,6 +70,8 @@ class Score:
     """One binary's story about one finding. Without a story, the lengths are None."""
 
     shows_faulty_line: bool = False
+    # The probability that a random choice of as many executed lines shows a faulty one.
+    chance: float = 0.0
     printed_lines: int | None = None
     source_lines: int | None = None
     problems: list[str] = field(default_factory=list)
@@ -77,7 +80,8 @@ class Score:
         if self.printed_lines is None:
             return "no story"
         verdict = "shown" if self.shows_faulty_line else "missed"
-        return f"{verdict}, {self.printed_lines} lines, {self.source_lines} of source"
+        lengths = f"{self.printed_lines} rows, {self.source_lines} of source"
+        return f"{verdict}, chance {self.chance:.2f}, {lengths}"
 
 
 # Each finding's scores, in the order of the binaries.
@@ -183,11 +187,22 @@ def score(squall: str, finding: Finding, kept: Path | None) -> Score:
     citations = [(found[1], int(found[2])) for found in map(CITATION.match, story) if found]
     result.printed_lines = len(story)
     result.source_lines = len(citations)
-    result.shows_faulty_line = any(
-        file == finding.source and finding.faulty_lines & covered_lines(statements, line)
-        for file, line in citations
-    )
+
+    def is_faulty(line: int) -> bool:
+        return not finding.faulty_lines.isdisjoint(covered_lines(statements, line))
+
+    cited = {line for file, line in citations if file == finding.source}
+    result.shows_faulty_line = any(map(is_faulty, cited))
+
+    executed = executed_lines(recording, finding.source)
+    result.chance = hit_probability(len(executed), sum(map(is_faulty, executed)), len(cited))
     return result
+
+
+def hit_probability(total: int, faulty: int, drawn: int) -> float:
+    """Returns the probability of a faulty line among `drawn` distinct ones (hypergeometric)."""
+    drawn = min(drawn, total)
+    return 1 - math.comb(total - faulty, drawn) / math.comb(total, drawn)
 
 
 def read_json(path: Path) -> dict[str, Any]:
@@ -201,14 +216,39 @@ def cut_story(report: str) -> list[str]:
     return "\n".join(takewhile(STORY_LINE.match, lines)).rstrip().splitlines()
 
 
-def find_statements(recording: dict[str, Any], source: str) -> list[dict[str, Any]]:
-    """Returns the recorder's descriptions of a file's statements."""
+def recorded_events(recording: dict[str, Any]) -> Iterator[tuple[int, list[Any]]]:
+    """Yields each event with the number of its process."""
     for step in recording.get("steps", []):
         for batch in step.get("batches", []):
             for event in batch:
-                if event[0] == "source" and event[2]["path"] == source:
-                    return list(event[2]["statements"])
+                # A long recording replaces its first steps with their sources and frames.
+                for inner in event[1] if event[0] == "snapshot" else [event]:
+                    yield step["process"], inner
+
+
+def find_statements(recording: dict[str, Any], source: str) -> list[dict[str, Any]]:
+    """Returns the recorder's descriptions of a file's statements."""
+    for _, event in recorded_events(recording):
+        if event[0] == "source" and event[2]["path"] == source:
+            return list(event[2]["statements"])
     return []
+
+
+def executed_lines(recording: dict[str, Any], source: str) -> set[int]:
+    """Returns the first lines of a file's statements that ran on any node."""
+    # Each process numbers its own files and frames.
+    files: dict[tuple[int, int], dict[str, Any]] = {}
+    frame_files: dict[tuple[int, int], dict[str, Any]] = {}
+
+    lines = set()
+    for process, event in recorded_events(recording):
+        if event[0] == "source":
+            files[process, event[1]] = event[2]
+        elif event[0] == "call":
+            frame_files[process, event[1]] = files[process, event[2]]
+        elif event[0] == "line" and (file := frame_files[process, event[1]])["path"] == source:
+            lines.add(file["statements"][event[2]]["line"])
+    return lines
 
 
 def covered_lines(statements: list[dict[str, Any]], cited: int) -> set[int]:
@@ -229,27 +269,29 @@ def summarize(results: Results) -> Iterator[list[str]]:
     def row(title: str, selected: Results, cell: Callable[[Sequence[Score]], str]) -> list[str]:
         return [title, *map(cell, zip(*(scores for _, scores in selected)))]
 
-    for kind in ("mistakes", "bugs"):
-        of_kind = [(finding, scores) for finding, scores in results if finding.kind == kind]
-        if of_kind:
-            yield row(f"{kind} whose faulty line is shown", of_kind, format_share)
-        for language in sorted({finding.language for finding, _ in of_kind}):
-            selected = [pair for pair in of_kind if pair[0].language == language]
-            yield row(f"  {language}", selected, format_share)
-
     def printed(scores: Sequence[Score]) -> str:
         return format_lengths([result.printed_lines for result in scores])
 
     def source(scores: Sequence[Score]) -> str:
         return format_lengths([result.source_lines for result in scores])
 
-    yield row("printed lines: median (maximum)", results, printed)
-    yield row("source lines: median (maximum)", results, source)
+    for kind in ("mistakes", "bugs"):
+        of_kind = [(finding, scores) for finding, scores in results if finding.kind == kind]
+        if not of_kind:
+            continue
+
+        yield row(f"{kind} whose faulty line is shown", of_kind, format_hits)
+        for language in sorted({finding.language for finding, _ in of_kind}):
+            selected = [pair for pair in of_kind if pair[0].language == language]
+            yield row(f"  {language}", selected, format_hits)
+        yield row("  rows: median (maximum)", of_kind, printed)
+        yield row("  source lines: median (maximum)", of_kind, source)
 
 
-def format_share(scores: Sequence[Score]) -> str:
+def format_hits(scores: Sequence[Score]) -> str:
     count = sum(result.shows_faulty_line for result in scores)
-    return f"{count} of {len(scores)} ({100 * count / len(scores):.0f} %)"
+    expected = sum(result.chance for result in scores)
+    return f"{count} of {len(scores)}, {expected:.1f} by chance"
 
 
 def format_lengths(lengths: list[int | None]) -> str:
