@@ -20,7 +20,7 @@ const TRANSPARENT_MODULES = new Set([
   ...["dns", "dns/promises", "events", "fs", "fs/promises", "http", "https", "module", "net", "os"],
   ...["path", "path/posix", "process", "querystring", "readline", "readline/promises", "stream"],
   ...["stream/consumers", "stream/promises", "string_decoder", "timers", "timers/promises", "tls"],
-  ...["tty", "url", "util", "util/types", "zlib"],
+  ...["tty", "url", "util", "util/types", "v8", "zlib"],
 ]);
 /** The functions that change the hidden state of a module. */
 const SETTERS = {
@@ -44,6 +44,7 @@ const agentOptions = Reflect.get(http.globalAgent, "options");
 /** @type {Set<number>} */
 const openFiles = new Set();
 let isReusable = true;
+let hasHookedV8 = false;
 
 /** Notes that the program is about to get a built-in module. @param {string} specifier */
 function noteBuiltin(specifier) {
@@ -54,7 +55,28 @@ function noteBuiltin(specifier) {
   /** @type {any} */
   const module = getBuiltinModule(name);
   if (name === "https") sharedState.ignore(module.globalAgent);
+  if (name === "v8" && !hasHookedV8) hookV8(module);
   sharedState.watchDeeply(module);
+}
+
+/** Of this module, only serialization leaves no state behind. @param {any} v8 */
+function hookV8(v8) {
+  hasHookedV8 = true;
+  const isSetter = (/** @type {string} */ name) =>
+    typeof v8[name] === "function" && !/^[A-Z]|serialize$/.test(name);
+  hookSetters(v8, Object.keys(v8).filter(isSetter));
+  hookSetters(v8.promiseHooks, Object.keys(v8.promiseHooks));
+  hookSetters(v8.GCProfiler.prototype, ["start"]);
+}
+
+/** @param {object | undefined} owner @param {string[]} names */
+function hookSetters(owner, names) {
+  for (const name of names) {
+    hook(owner, name, (set, ...args) => {
+      isReusable = false;
+      return set(...args);
+    });
+  }
 }
 
 function hookHiddenState() {
@@ -63,12 +85,7 @@ function hookHiddenState() {
     return get(name);
   });
   for (const [module, names] of Object.entries(SETTERS)) {
-    for (const name of names) {
-      hook(getBuiltinModule(module), name, (set, ...args) => {
-        isReusable = false;
-        return set(...args);
-      });
-    }
+    hookSetters(getBuiltinModule(module), names);
   }
 
   // A later program would get the same channel for the same name.
