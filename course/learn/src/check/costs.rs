@@ -24,8 +24,8 @@ const READ_ADVICE: &str = "Your nodes sync files while they serve reads. That is
 const SYNC_ADVICE: &str = "Your writes need more than twice the sample's syncs. Commands that \
     arrive while a sync is due can share it, unless each holds a lock until its own sync has \
     ended. This is called group commit.";
-const MESSAGE_ADVICE: &str = "Your commands need more than twice the sample's messages. One \
-    request to a follower can serve all commands that are waiting.";
+const MESSAGE_ADVICE: &str = "Your commands need more than twice the sample's messages. Does \
+    one request to a follower serve all commands that are waiting, and get only one response?";
 
 impl Grader<'_> {
     /// Measures a program that has passed its tests, if its lesson has the sample's figures.

@@ -80,7 +80,8 @@ impl StageStart<'_> {
             (false, _) => String::new(),
             (true, true) => format!(" Copied your RPC library from {source}: {added}."),
             (true, false) => format!(
-                " {source} has no RPC library in {}, so you get the sample's: {added}.",
+                " You have no RPC library in {} from an earlier session ({source}), so you get the \
+                 sample's, which you need not use: {added}.",
                 self.language.name()
             ),
         };

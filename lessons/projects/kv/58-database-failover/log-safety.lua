@@ -154,8 +154,9 @@ rule("A request that arrives late does not remove later changes.", function()
 end)
 
 rule("A deposed leader gets nothing from a follower of its successor.", function()
-  hint_if_unsafe [[Does a member sync its term, load it at start-up, and refuse every request from a
-    lower one? Does a leader step down when a response has a higher term?]]
+  hint_if_unsafe [[The deposed leader's log has prevailed over a newer one. Does a member sync its
+    term, load it at start-up, and refuse every request from a lower one? Does a leader step down
+    when a response has a higher term? Does an election compare logs by term before length?]]
   scenario.deposed_leader_meets_follower(THREE_NODES)
 end)
 
