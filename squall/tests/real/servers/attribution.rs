@@ -18,9 +18,17 @@ fn read_lines(shell: &Shell, name: &str) -> Vec<Value> {
     text.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
-/// Runs `command` as the node `app`, and asserts that each call has the client that caused it.
-/// Returns those calls.
+/// Asserts that each call of `command` has the client that caused it. Returns those calls.
 fn assert_attributed(shell: &Shell, command: &str) -> Vec<Value> {
+    let (calls, clients) = list_calls(shell, command);
+    for call in &calls {
+        assert_eq!(call["sender"]["client"], clients[call["text"].as_str().unwrap()], "{call}");
+    }
+    calls
+}
+
+/// Runs `command` as the node `app`. Returns its calls, and the client behind each call's text.
+fn list_calls(shell: &Shell, command: &str) -> (Vec<Value>, BTreeMap<String, Value>) {
     let file = format!(
         r#"check = "true"
 nodes.db = {{ peer_port = 8000, run = "exec python3 -S app.py threads", healthcheck = "sleep 1" }}
@@ -45,10 +53,7 @@ http.run = {{ ask = "POST /{{number}}", 200 = {{}} }}
     let mut calls = read_lines(shell, "node-logs/activity.jsonl");
     calls.retain(|line| line["text"].as_str().is_some_and(|text| clients.contains_key(text)));
     assert!(clients.len() > 20 && calls.len() > clients.len(), "{calls:#?}");
-    for call in &calls {
-        assert_eq!(call["sender"]["client"], clients[call["text"].as_str().unwrap()], "{call}");
-    }
-    calls
+    (calls, clients)
 }
 
 #[test]
@@ -91,6 +96,18 @@ fn node_fetch_keeps_its_request_and_line_on_new_and_reused_connections() {
     }
     for call in &calls {
         assert!(call["code"][0]["code"].as_str().unwrap_or("").contains("await fetch("), "{call}");
+    }
+}
+
+#[test]
+#[ignore = "needs Node.js"]
+fn a_node_job_never_gets_the_request_that_works_off_its_queue() {
+    let shell = Shell::new();
+    fs::write(shell.path("queue.js"), include_str!("attribution/queue.js")).unwrap();
+    let (calls, clients) = list_calls(&shell, "node queue.js");
+
+    for call in calls.iter().filter(|call| !call["sender"].is_null()) {
+        assert_eq!(call["sender"]["client"], clients[call["text"].as_str().unwrap()], "{call}");
     }
 }
 

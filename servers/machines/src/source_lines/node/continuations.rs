@@ -64,6 +64,11 @@ pub(super) fn identify(heap: &Heap<'_>, frames: &[Frame]) -> Option<Executor> {
     search.conclude(&found).map(Executor::Callback)
 }
 
+fn registers_of(frame: &Frame) -> impl Iterator<Item = u64> {
+    let fields = (frame.callee..frame.pointer - FRAME_OFFSET).rev().filter(|at| at % 8 == 0);
+    fields.take(REGISTERS_MAX)
+}
+
 impl Search<'_> {
     /// Returns the result on which all branches agree, and prepares for the next search.
     fn conclude(&mut self, found: &[Continuation]) -> Option<Continuation> {
@@ -78,6 +83,8 @@ impl Search<'_> {
         // a closure may be another request's job, which the frames further out have only started.
         let mut rivals = Found::new();
         let mut outermost_call = None;
+        // The variables of the running `async` calls, which have no request among them.
+        let mut registers = Vec::new();
 
         for (frame, file) in frames.iter().zip(files) {
             let found = if let Some(call) = heap.resumed_by(frame.function) {
@@ -100,12 +107,16 @@ impl Search<'_> {
                 Found::new()
             };
             if !found.is_empty() {
-                return [found, rivals].concat();
+                let jobs = self.held_jobs(&registers, &found);
+                return [found, rivals, jobs].concat();
             }
 
             if is_own_file(file) {
                 rivals.extend(self.captured_resolvers(frame.function));
-                outermost_call = self.call_in(frame).or(outermost_call);
+                if let Some(call) = self.call_in(frame) {
+                    outermost_call = Some(call);
+                    registers.extend(registers_of(frame));
+                }
             }
         }
 
@@ -157,10 +168,8 @@ impl Search<'_> {
 
     /// Returns the state of a running `async` function, which one of its registers holds.
     fn call_in(&self, frame: &Frame) -> Option<u64> {
-        let registers = (frame.callee..frame.pointer - FRAME_OFFSET).rev().filter(|at| at % 8 == 0);
-        let calls = registers
-            .take(REGISTERS_MAX)
-            .filter_map(|field| self.heap.object(field, Type::AsyncCall));
+        let calls =
+            registers_of(frame).filter_map(|field| self.heap.object(field, Type::AsyncCall));
         let mut calls = calls.filter_map(|call| self.heap.describe_call(call));
         calls.find(|call| call.function == frame.function).map(|call| call.call)
     }
@@ -196,14 +205,39 @@ impl Search<'_> {
     fn async_call(&mut self, call: &Waiter) -> Found {
         let heap = self.heap;
         let registers = heap.any_object(call.registers).into_iter();
-        let mut found = self.responses(registers.flat_map(|array| heap.elements(array)));
+        let registers = Vec::from_iter(registers.flat_map(|array| heap.elements(array)));
+        let mut found = self.responses(registers.iter().copied());
         if found.is_empty() {
             found = self.scopes(call.scope);
         }
         if found.is_empty() {
             found = self.promise(call.promise);
+            found.extend(self.held_jobs(&registers, &found));
         }
         if found.is_empty() { vec![Continuation::Detached(call.call)] } else { found }
+    }
+
+    /// Searches from the jobs in an `async` call's variables. A call that works off a queue holds
+    /// the job of one request, while another request is among the `waiters` for the call itself.
+    fn held_jobs(&mut self, registers: &[u64], waiters: &[Continuation]) -> Found {
+        let heap = self.heap;
+        let is_request = |it: &Continuation| matches!(it, Continuation::Response(_));
+        if !waiters.iter().any(is_request) {
+            return Found::new();
+        }
+
+        let jobs = registers.iter().filter_map(|field| heap.object(*field, Type::Plain));
+        let parts = jobs.flat_map(|job| heap.inline_fields(job));
+        let fields = Vec::from_iter(registers.iter().copied().chain(parts));
+
+        let mut found = self.responses(fields.iter().copied());
+        for function in fields.iter().filter_map(|field| heap.object(*field, Type::Function)) {
+            if heap.resumed_by(function).is_none() {
+                found.extend(self.callback(function));
+            }
+        }
+        found.retain(is_request);
+        found
     }
 
     fn promise(&mut self, promise: u64) -> Found {

@@ -85,6 +85,13 @@ impl Heap<'_> {
         fields.map(|field| self.object(field, Type::Cell).map_or(field, |cell| cell + CELL_VALUE))
     }
 
+    /// Returns the fields within an object, which are all those of a literal.
+    pub(super) fn inline_fields(&self, object: u64) -> impl Iterator<Item = u64> {
+        let sizes = self.any_object(object).and_then(|map| self.process.array(map + MAP_SIZES));
+        let [words, first_word] = sizes.unwrap_or_default().map(u64::from);
+        (first_word..words).map(move |word| object + 8 * word)
+    }
+
     /// Returns the fields of an array's elements.
     pub(super) fn elements(&self, array: u64) -> impl Iterator<Item = u64> {
         let length = self.integer(array + ARRAY_LENGTH).unwrap_or(0).min(VARIABLES_MAX);
