@@ -74,6 +74,8 @@ class Score:
     chance: float = 0.0
     printed_lines: int | None = None
     source_lines: int | None = None
+    # The CPU time of the experiments, if they were performed.
+    seconds: float | None = None
     problems: list[str] = field(default_factory=list)
 
     def __str__(self) -> str:
@@ -81,7 +83,8 @@ class Score:
             return "no story"
         verdict = "shown" if self.shows_faulty_line else "missed"
         lengths = f"{self.printed_lines} rows, {self.source_lines} of source"
-        return f"{verdict}, chance {self.chance:.2f}, {lengths}"
+        cost = "" if self.seconds is None else f", {self.seconds:.1f} s"
+        return f"{verdict}, chance {self.chance:.2f}, {lengths}{cost}"
 
 
 # Each finding's scores, in the order of the binaries.
@@ -95,6 +98,7 @@ def main() -> None:
     add("binaries", metavar="SQUALL", nargs="+", help="the binaries to compare")
     add("--only", metavar="PATTERN", default="", help="a regular expression for findings' names")
     add("--jobs", metavar="N", type=int, default=1, help="the number of parallel replays")
+    add("--experiments", action="store_true", help="also count the lines of the experiments")
     add("--verbose", action="store_true", help="also print a row for each finding")
     add("--keep", metavar="DIR", type=Path, help="save reports and recordings in DIR/N/FINDING")
     options = parser.parse_args()
@@ -117,10 +121,11 @@ def main() -> None:
         parser.error(f"{options.set} has no {'matching ' if paths else ''}findings")
 
     def score_all(finding: Finding) -> list[Score]:
-        return [
-            score(squall, finding, options.keep and options.keep / str(number) / finding.name)
-            for number, squall in enumerate(binaries, 1)
-        ]
+        scores = []
+        for number, squall in enumerate(binaries, 1):
+            kept = options.keep and options.keep / str(number) / finding.name
+            scores.append(score(squall, finding, kept, options.experiments))
+        return scores
 
     with ThreadPoolExecutor(options.jobs) as pool:
         results = list(zip(findings, pool.map(score_all, findings)))
@@ -142,7 +147,7 @@ def main() -> None:
         sys.exit(1)
 
 
-def score(squall: str, finding: Finding, kept: Path | None) -> Score:
+def score(squall: str, finding: Finding, kept: Path | None, has_experiments: bool) -> Score:
     """Reproduces a finding in a copy of its program, and scores the report."""
     with tempfile.TemporaryDirectory(prefix="score-") as parent:
         # squall recognizes a lesson by the name of its directory.
@@ -161,10 +166,13 @@ def score(squall: str, finding: Finding, kept: Path | None) -> Score:
         saved = program / "store/latest/recording.json"
         recording = read_json(saved)
         run_hash = read_json(program / "store/latest/results.json").get("hash")
+        experiments, seconds = "", None
+        if has_experiments and recording:
+            experiments, seconds = run_experiments(squall, program)
 
         if kept:
             kept.mkdir(parents=True, exist_ok=True)
-            (kept / "report.txt").write_text(done.stdout + done.stderr)
+            (kept / "report.txt").write_text(done.stdout + done.stderr + experiments)
             (kept / "recording.json").unlink(missing_ok=True)
             if recording:
                 shutil.copyfile(saved, kept / "recording.json")
@@ -172,7 +180,7 @@ def score(squall: str, finding: Finding, kept: Path | None) -> Score:
     if done.returncode != BROKEN:
         return Score(problems=[f"not reproduced (exit code {done.returncode})"])
 
-    result = Score()
+    result = Score(seconds=seconds)
     if finding.hash and run_hash != finding.hash:
         result.problems.append(f"the hash is {run_hash}, not {finding.hash}")
     statements = find_statements(recording, finding.source)
@@ -184,7 +192,8 @@ def score(squall: str, finding: Finding, kept: Path | None) -> Score:
         result.problems.append("the report has no story")
         return result
 
-    citations = [(found[1], int(found[2])) for found in map(CITATION.match, story) if found]
+    rows = [*story, *experiments.splitlines()]
+    citations = [(found[1], int(found[2])) for found in map(CITATION.match, rows) if found]
     result.printed_lines = len(story)
     result.source_lines = len(citations)
 
@@ -197,6 +206,22 @@ def score(squall: str, finding: Finding, kept: Path | None) -> Score:
     executed = executed_lines(recording, finding.source)
     result.chance = hit_probability(len(executed), sum(map(is_faulty, executed)), len(cited))
     return result
+
+
+def run_experiments(squall: str, program: Path) -> tuple[str, float]:
+    """Returns the output for the latest run, and the CPU time of squall and its nodes."""
+    with subprocess.Popen(
+        [squall, "debug", "--experiments"],
+        cwd=program,
+        stdin=subprocess.DEVNULL,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+    ) as process:
+        assert process.stdout
+        output = process.stdout.read()
+        _, _, usage = os.wait4(process.pid, 0)
+    return output, usage.ru_utime + usage.ru_stime
 
 
 def hit_probability(total: int, faulty: int, drawn: int) -> float:
@@ -275,6 +300,9 @@ def summarize(results: Results) -> Iterator[list[str]]:
     def source(scores: Sequence[Score]) -> str:
         return format_lengths([result.source_lines for result in scores])
 
+    def seconds(scores: Sequence[Score]) -> str:
+        return format_lengths([it.seconds and round(it.seconds, 1) for it in scores])
+
     for kind in ("mistakes", "bugs"):
         of_kind = [(finding, scores) for finding, scores in results if finding.kind == kind]
         if not of_kind:
@@ -286,6 +314,8 @@ def summarize(results: Results) -> Iterator[list[str]]:
             yield row(f"  {language}", selected, format_hits)
         yield row("  rows: median (maximum)", of_kind, printed)
         yield row("  source lines: median (maximum)", of_kind, source)
+        if any(result.seconds for _, scores in of_kind for result in scores):
+            yield row("  experiments, CPU-s: median (maximum)", of_kind, seconds)
 
 
 def format_hits(scores: Sequence[Score]) -> str:
@@ -294,7 +324,7 @@ def format_hits(scores: Sequence[Score]) -> str:
     return f"{count} of {len(scores)}, {expected:.1f} by chance"
 
 
-def format_lengths(lengths: list[int | None]) -> str:
+def format_lengths(lengths: Sequence[float | None]) -> str:
     known = [length for length in lengths if length is not None]
     return f"{statistics.median(known):g} ({max(known)})" if known else "no story"
 

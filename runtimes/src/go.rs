@@ -116,3 +116,6 @@ pub const RECORDER: &[File] = &embed!["go/recorder":
     "support/with_shim.go",
     "support/without_shim.go",
 ];
+
+/// The text that an experiment adds to a source file.
+pub const EXPERIMENT_SITES: &str = include_str!("../go/experiments/sites.go");

@@ -95,3 +95,6 @@ pub const LAUNCHER: &[File] = &embed!["node/launcher":
 
 /// The hook that logs a command's callbacks.
 pub const CALLBACK_LOG: &str = include_str!("../node/commands/preload.cjs");
+
+/// The text that an experiment adds to a source file.
+pub const EXPERIMENT_SITES: &str = include_str!("../node/experiments/sites.cjs");

@@ -116,3 +116,6 @@ pub const SWITCHES: &[File] = &embed!["python/commands":
     "squall_switches/simulator.py",
     "squall_switches/tracing.py",
 ];
+
+/// The text that an experiment adds to a source file.
+pub const EXPERIMENT_SITES: &str = include_str!("../python/experiments/sites.py");

@@ -396,6 +396,21 @@ test('the wrong value is marked, and leads to its origin even in an export', asy
   await assertLegible(served, 'wrong-value');
 });
 
+test('experiments show a change that makes the run pass, but not in an export', async (t) => {
+  const program = DOUBLING_COUNTER.replace('2 * delta', 'delta').replace('> 0', '> 1');
+  const page = await viewFailure(t, 'virtual', 'g-counter', program);
+
+  await activate(page, '.answer-trail button', 'Run experiments');
+  await assertText(page, '.answer-trail h3', 'Experiments');
+  await assertText(page, '.answer-trail .cause', /^The run passes if line 9 has amount >= 1 /);
+  await assertLegible(page, 'experiments');
+
+  squall('view', 'latest', '--out', 'counter.html');
+  const url = pathToFileURL(join(scratch, 'counter.html')).href;
+  const exported = await open(t, url, {}, SELECTED_LINE);
+  assert.doesNotMatch(await exported.textContent('.answer-trail'), /experiments/);
+});
+
 test('an answer stays in the step of a handler that has waited', async (t) => {
   const page = await viewFailure(t, 'virtual', 'g-counter', WAITING_COUNTER);
   const rowCount = await page.locator('.step-row').count();

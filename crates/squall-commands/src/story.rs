@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use squall_debugger::{Debugger, Recording, RecordingError};
-use squall_terminal::out::Painter;
+use squall_terminal::out::{Painter, escape_for_display, shell_quote};
 use squall_terminal::secrets::{Masker, mask_json};
 use squall_terminal::stop;
 use squall_view::{EventSequence, StepKind};
@@ -17,7 +17,8 @@ use squall_workbench::{
 use squall_world::{Plan, real};
 
 use crate::debug::{check_recording_is_on, explain_refusal, record, tell_story};
-use crate::hunt::FindingMetadata;
+use crate::ending::RunNaming;
+use crate::hunt::{FindingMetadata, write_command_row};
 use crate::platform::{activity_without_faults, add_source_lines, describe_engine};
 
 /// `squall-servers` writes it next to the activity.
@@ -186,7 +187,7 @@ fn explain_nodes(
     };
     let recording = if !record::is_debuggable(plan, checked.verdict.as_str()) {
         Err(RecordingError::Failed(format!("the verdict is {}", checked.verdict.as_str())))
-    } else if checked.findings.iter().any(|(finding, _)| finding.code == record::NODE_HANGS) {
+    } else if checked.has_hung() {
         // The program would take seconds to hang again.
         postpone("a node hangs in this run")
     } else if checked.last.1 > RECORDED_LINES_MAX
@@ -234,8 +235,19 @@ pub(crate) fn format(plan: &Plan, checked: &CheckedRun, dir: Option<&Path>) -> S
     let story = dir.and_then(|dir| find(plan, checked, dir));
     if let Some(story) = story.filter(is_informative) {
         write_event_sequence(&story, Painter::stdout(), &mut text);
+        if let Some(dir) = dir.filter(|_| !story.question.is_empty()) {
+            write_first_question(&story, &RunNaming::Latest.name(dir), &mut text);
+        }
     }
     text
+}
+
+/// Appends the command that asks a story's first question about the run with this name.
+fn write_first_question(story: &EventSequence, run: &str, out: &mut String) {
+    let arguments = Vec::from_iter(story.question.iter().map(|word| shell_quote(word))).join(" ");
+    let command = escape_for_display(&format!("squall debug {run} {arguments}")).to_string();
+    write_command_row("ask first", &command, out);
+    out.push('\n');
 }
 
 /// Returns whether a story adds anything to the timeline of operations and faults above it. A

@@ -26,6 +26,7 @@ mod recording;
 mod story;
 mod terminal;
 
+pub use self::questions::experiments::{Experiment, Experiments};
 pub use self::questions::{Debugger, QuestionError};
 pub use self::recording::{Capture, Print, Recording, RecordingError};
 pub use self::terminal::{Query, Selection};

@@ -53,7 +53,10 @@ pub use run::launchers::SharedLaunchers;
 pub use run::power::{DataLoss, ProgramDisk, set_disk_factory};
 pub use run::programs::{ProcessEnvironment, build_with_input_logs, process_spec};
 #[doc(hidden)]
-pub use run::recorded::{ListenerFactory, recorded_process_spec, run_recorded};
+pub use run::recorded::{ListenerFactory, recorded_process_spec, run_recorded, source_root};
+#[cfg(unix)]
+#[doc(hidden)]
+pub use run::rewritten::{RewrittenPlan, RewrittenRun, TurnLog};
 pub use run::sandbox::set_guard_factory;
 #[doc(hidden)]
 pub use run::sync_log;

@@ -39,6 +39,8 @@ mod doc_examples;
 mod doctor;
 mod downtime;
 mod empty_starts;
+mod experiments;
+mod explanations;
 mod extremes;
 mod failover;
 // These tests inject their faults with `LD_PRELOAD`.
@@ -62,6 +64,7 @@ mod hunt_findings;
 mod hunts;
 mod injected_bugs;
 mod installations;
+mod interrupted_hunts;
 mod kept_files;
 mod keys_over_http;
 mod languages;

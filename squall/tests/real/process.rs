@@ -120,6 +120,10 @@ impl<'a> RunningCommand<'a> {
         wait_until("the end of all processes", || pids_with_marker(&self.marker).is_empty());
     }
 
+    pub(crate) fn id(&self) -> u32 {
+        self.child.id()
+    }
+
     /// Sends a signal to the squall process only, not to its children.
     pub(crate) fn signal(&self, name: &str) {
         signal(&self.child, name);

@@ -8,6 +8,7 @@ Examples:
   squall debug --step 4                        the lines that ran in one of them
   squall debug --step 4 --why me.role          where a value came from
   squall debug --step 4 --why-not me.term=3    what kept it from changing
+  squall debug --experiments                   changes that make the run pass
   squall debug --print node.py:73 'len(log)'   add a print to the same run";
 
 #[derive(Debug, Args)]
@@ -53,6 +54,9 @@ pub struct DebugArgs {
     /// List the times that a line ran, or show why it never did.
     #[arg(long, value_name = "FILE:LINE", group = "question", help_heading = "Questions")]
     pub(crate) when: Option<String>,
+    /// Replay the run with one line changed at a time, and show changes that make it pass.
+    #[arg(long, group = "question", help_heading = "Questions")]
+    pub(crate) experiments: bool,
     /// Replay the run, and print an expression whenever a line runs.
     #[arg(long, num_args = 2, value_names = ["FILE:LINE", "EXPR"])]
     #[arg(group = "question", help_heading = "Questions")]

@@ -1,5 +1,7 @@
 //! `squall debug`: asks questions about the recording of a failure.
 
+#[cfg(not(target_family = "wasm"))]
+mod experiments;
 mod listener;
 pub(crate) mod record;
 mod servers;
@@ -11,7 +13,8 @@ use std::path::Path;
 use squall_debugger::{Debugger, Query, RecordingError, Selection};
 use squall_terminal::exit::Failure;
 use squall_terminal::out::{
-    Painter, escape_for_display, print_stdout, print_verbatim, shell_quote, write_paragraph,
+    Painter, escape_for_display, print_stderr, print_stdout, print_verbatim, shell_quote,
+    write_paragraph,
 };
 use squall_terminal::stop;
 use squall_view::EventSequence;
@@ -55,20 +58,36 @@ pub fn run(args: &DebugArgs, record_rule: RuleRecorder) -> Result<u8, Failure> {
     selection.line.clone_from(&args.line);
     selection.node.clone_from(&args.node);
     let (name, query) = parse_query(args);
-    let answer = session.debugger.query(&query, &selection, &session.record);
-    let (text, mut json) =
-        answer.map_err(|error| Failure::usage(escape_for_display(&error.to_string())))?;
+    let (name, query) = if args.experiments { ("experiments", None) } else { (name, Some(query)) };
+    let (text, mut json) = match &query {
+        Some(query) => (session.debugger.query(query, &selection, &session.record))
+            .map_err(|error| Failure::usage(escape_for_display(&error.to_string())))?,
+        None => session.experiment_with_status()?,
+    };
 
     if args.json {
         json["v"] = 1.into();
         json["type"] = name.into();
         print_verbatim(&json.to_string())?;
-    } else if matches!(query, Query::Story) {
+    } else if matches!(query, Some(Query::Story)) {
         print_stdout(&format_story(&session, json["headline"].as_str().unwrap_or_default(), args))?;
     } else {
         print_stdout(&text)?;
     }
     Ok(0)
+}
+
+/// Prints the experiments on the run in `dir`, if a report has recorded it. They only add to that
+/// report, so an error is no failure.
+pub(crate) fn print_experiments(dir: &Path) {
+    let session = DebugSession::open_recorded_run(dir).filter(DebugSession::can_experiment);
+    match session.filter(|_| !stop::is_requested()).map(|mut it| it.experiment_with_status()) {
+        Some(Ok((text, _))) => print_stdout(&format!("\n{}", text.trim_end())).unwrap_or(()),
+        Some(Err(failure)) if !stop::is_requested() => {
+            print_stderr(&format!("squall: no experiments: {}", failure.summary()));
+        }
+        Some(Err(_)) | None => {}
+    }
 }
 
 /// Returns the sentence that a story has in place of lines.

@@ -21,7 +21,7 @@ use crate::platform::simulate_servers;
 
 pub(super) const RECORDING_FILE: &str = "recording.json";
 /// The code of the finding that a node does not respond.
-pub(crate) const NODE_HANGS: &str = "SQ07";
+const NODE_HANGS: &str = "SQ07";
 /// A replay lasts this much longer than its failure.
 pub(super) const MARGIN_NS: u64 = 20_000_000;
 

@@ -1,12 +1,13 @@
 //! A failure that is open for questions, from a terminal or a page.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fmt, fs};
 
-use serde_json::Value;
-use squall_debugger::{Debugger, Print, Recording, RecordingError};
+use serde_json::{Value, json};
+use squall_debugger::{Debugger, Experiments, Print, Recording, RecordingError};
 use squall_terminal::exit::Failure;
+use squall_terminal::out::StatusLine;
 use squall_workbench::{CheckedRun, check_saved_run, manifest};
 use squall_world::Plan;
 
@@ -23,6 +24,9 @@ type Recorder = Box<dyn Fn(&[Print]) -> Result<Recording, RecordingError>>;
 pub struct DebugSession {
     pub(super) debugger: Debugger,
     pub(super) record: Recorder,
+    /// The directory of the run, if it is one of recorded nodes, which can have experiments.
+    node_run: Option<PathBuf>,
+    experiments: Option<Experiments>,
 }
 
 impl DebugSession {
@@ -31,18 +35,25 @@ impl DebugSession {
     /// # Errors
     /// If the run cannot be read, or is not a failure of a user's nodes.
     pub fn open_run(dir: &Path) -> Result<Self, Failure> {
-        let debugger = match record::load(dir) {
-            Some(recording) => Debugger::new(recording),
-            None => record_run(dir)?,
-        };
+        Self::open_recorded_run(dir).map_or_else(|| Self::from_run(dir, record_run(dir)?), Ok)
+    }
 
+    /// Opens the failed run in `dir`, if it has a recording.
+    pub(super) fn open_recorded_run(dir: &Path) -> Option<Self> {
+        Self::from_run(dir, Debugger::new(record::load(dir)?)).ok()
+    }
+
+    fn from_run(dir: &Path, debugger: Debugger) -> Result<Self, Failure> {
         // `latest` moves on with the next run.
         let dir = dir.canonicalize()?;
+        let has_nodes = replay::read_plan(&dir.join("plan.json")).is_ok_and(|it| !it.has_servers());
+        let has_code = debugger.source_paths().next().is_some();
+        let node_run = (has_nodes && has_code && cfg!(unix)).then(|| dir.clone());
         let record = move |prints: &[Print]| {
             let (_, checked) = read_run(&dir).map_err(to_recording_error)?;
             record::record(&locate_programs(&dir)?, &checked, &dir, prints)
         };
-        Ok(Self { debugger, record: Box::new(record) })
+        Ok(Self { debugger, record: Box::new(record), node_run, experiments: None })
     }
 
     /// Opens the broken rule in `dir`, and records it if that has not been done.
@@ -72,6 +83,8 @@ impl DebugSession {
         Self {
             debugger: Debugger::new(recording),
             record: Box::new(move |prints| record(&origin, prints)),
+            node_run: None,
+            experiments: None,
         }
     }
 
@@ -80,8 +93,47 @@ impl DebugSession {
     /// # Errors
     /// If the question has no answer.
     pub fn ask(&mut self, question: &str) -> Result<String, Failure> {
+        let kind = serde_json::from_str::<Value>(question).unwrap_or_default()["ask"].take();
+        if kind == "experiments" {
+            return Ok(self.experiment()?.1.to_string());
+        }
+
         let answer = self.debugger.ask(question, &self.record);
-        answer.map(|it| it.to_string()).map_err(|error| Failure::usage(error.to_string()))
+        let mut answer = answer.map_err(|error| Failure::usage(error.to_string()))?;
+        if kind == "open" {
+            answer["canExperiment"] = json!(self.can_experiment());
+        }
+        Ok(answer.to_string())
+    }
+
+    pub(super) const fn can_experiment(&self) -> bool {
+        self.node_run.is_some()
+    }
+
+    /// Like [`Self::experiment`], and says on the terminal what it is doing.
+    pub(super) fn experiment_with_status(&mut self) -> Result<(String, Value), Failure> {
+        let mut status = StatusLine::new();
+        status.set("replaying the run with one line changed at a time; Ctrl-C skips this");
+        let result = self.experiment();
+        status.clear();
+        result
+    }
+
+    /// Returns the results of the experiments as text and as JSON. It performs them only once.
+    fn experiment(&mut self) -> Result<(String, Value), Failure> {
+        let experiments = match (self.experiments.take(), &self.node_run) {
+            (Some(known), _) => known,
+            #[cfg(not(target_family = "wasm"))]
+            (None, Some(dir)) => {
+                let plan = replay::prepare_plan(None, &dir.join("plan.json"), true)?;
+                super::experiments::run(&plan, &read_run(dir)?.1, &self.debugger)?
+            }
+            _ => {
+                let why = "experiments need a recorded run of nodes, not of servers or of a rule";
+                return Err(Failure::usage(why));
+            }
+        };
+        Ok(self.debugger.report_experiments(self.experiments.insert(experiments)))
     }
 }
 

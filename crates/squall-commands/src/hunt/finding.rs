@@ -8,11 +8,11 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use squall_history::Kind;
 use squall_terminal::exit::Failure;
-use squall_terminal::out::pluralize;
+use squall_terminal::out::{StatusLine, pluralize, print_stderr};
 use squall_terminal::secrets::mask;
 use squall_terminal::stop;
 use squall_view::EventSequence;
-use squall_workbench::hunt::{Caveat, Hunt, HuntFinding, fault_counts, find_caveats};
+use squall_workbench::hunt::{Caveat, Depth, Hunt, HuntFinding, fault_counts, find_caveats};
 use squall_workbench::{CheckedRun, RunVerdict, SavedRunDir, Store, check_saved_run};
 use squall_workbench::{manifest, plan_without_secrets, restore_secrets};
 use squall_world::Plan;
@@ -40,6 +40,19 @@ pub(crate) enum FindingOrigin {
     /// The run in real time of a hunt with shims.
     #[serde(rename = "real_time")]
     RealTime,
+}
+
+impl FindingOrigin {
+    /// Returns whether the finding is new, or an earlier hunt has not finished shrinking it.
+    pub(crate) fn is_unshrunk(&self) -> bool {
+        match self {
+            Self::Run(_) => true,
+            Self::Saved(dir) => {
+                FindingMetadata::read(dir.as_ref()).is_some_and(|it| it.is_cut_short)
+            }
+            Self::RealTime => false,
+        }
+    }
 }
 
 /// The size of a failing run.
@@ -117,6 +130,13 @@ pub(crate) struct SavedFinding {
     pub(crate) metadata: FindingMetadata,
 }
 
+/// A finding that is saved before it is shrunk, so that it outlasts the hunt however that ends.
+pub(crate) struct Draft {
+    saved: SavedRunDir,
+    plan: Arc<Plan>,
+    checked: CheckedRun,
+}
+
 impl SavedFinding {
     /// Returns the ways in which the finding goes beyond Maelstrom.
     pub(crate) fn caveats(&self) -> Vec<Caveat> {
@@ -125,11 +145,33 @@ impl SavedFinding {
 }
 
 impl FindingMetadata {
+    fn new(
+        request: &HuntRequest,
+        (plan, checked): (&Plan, &CheckedRun),
+        origin: FindingOrigin,
+        Shrinking { original, is_cut_short, repeats }: Shrinking,
+    ) -> Self {
+        Self {
+            subject: request.describe_system_under_test(),
+            origin,
+            original,
+            size: RunSize::from_run(plan, checked),
+            repeats,
+            is_cut_short,
+            seed: Some(request.seed),
+            sequence: EventSequence::default(),
+        }
+    }
+
+    fn write(&self, dir: &Path) -> Result<(), Failure> {
+        manifest::write(dir, FINDING_FILE, format!("{:#}\n", serde_json::json!(self)).as_bytes())
+            .map_err(|error| write_error(&dir.join(FINDING_FILE), &error))
+    }
+
     /// Replaces the story of the run in `dir`, if that is a finding.
     pub(crate) fn set_story(dir: &Path, story: &EventSequence) {
         if let Some(known) = Self::read(dir) {
-            let metadata = Self { sequence: story.clone(), ..known };
-            write_file(dir, FINDING_FILE, &format!("{:#}\n", serde_json::json!(metadata))).ok();
+            Self { sequence: story.clone(), ..known }.write(dir).ok();
         }
     }
 
@@ -161,24 +203,50 @@ pub(crate) fn run_and_update_plan(
     Ok((saved, checked))
 }
 
-/// Shrinks a finding, and saves its run.
+/// Saves a finding, and then replaces it with a smaller one.
 pub(crate) fn shrink_and_save(
     request: &HuntRequest,
     hunt: &Hunt,
     finding: &HuntFinding,
     origin: FindingOrigin,
 ) -> Result<SavedFinding, Failure> {
-    let is_shrunk = request.test.shrinks && matches!(origin, FindingOrigin::Run(_));
+    let mut status = StatusLine::new();
+    status.set("found a violation; shrinking it");
+    let is_unshrunk = origin.is_unshrunk();
+    let originals = [finding.plan(); ATTEMPTS_MAX];
+    if !(request.test.shrinks && is_unshrunk) {
+        let (saved, plan, checked) = run_until_failure(request, &originals)?;
+        let is_cut_short = is_unshrunk && matches!(origin, FindingOrigin::Saved(_));
+        let shrinking = Shrinking { is_cut_short, ..Shrinking::default() };
+        return record_finding_with(request, (saved.path, plan, checked), origin, shrinking);
+    }
+
+    // A lesson's check would repeat its short hunt anyway.
+    let draft =
+        (request.depth != Depth::ShortRuns).then(|| Draft::save(request, &originals, &origin));
+    let draft = draft.transpose()?.flatten();
+
     let time_limit = request.shrink_time.filter(|_| request.has_chosen_budget);
-    let shrunk = is_shrunk.then(|| hunt.shrink(finding, time_limit, stop::flag())).transpose()?;
-    let smallest = shrunk.as_ref().map(|it| Arc::new(it.plan.clone()));
-    let plans = smallest.iter().cycle().take(ATTEMPTS_MAX).chain([finding.plan(); ATTEMPTS_MAX]);
-    // An interruption must not lose the finding, or cut its run short.
-    let (saved, plan, checked) = stop::with_stop_deferred(|| run_until_failure(request, plans))?;
-    let is_cut_short = shrunk.as_ref().is_some_and(|it| it.is_cut_short);
-    let shrunk = shrunk.filter(|it| it.plan == *plan);
-    let original = shrunk.map(|it| RunSize {
-        operations: it.original_operations,
+    let shrink = || {
+        let shrunk = hunt.shrink(finding, time_limit, stop::flag())?;
+        let smallest = Arc::new(shrunk.plan.clone());
+        let fallback = if draft.is_some() { &[][..] } else { &originals };
+        Ok((run_until_failure(request, &[&[&smallest; ATTEMPTS_MAX], fallback].concat())?, shrunk))
+    };
+    let ((saved, plan, checked), shrunk) = match (shrink(), draft) {
+        (Ok(((saved, _, checked), _)), Some(draft)) if !has_failed(&checked) => {
+            saved.abandon();
+            return draft.keep(request, origin);
+        }
+        (Err(failure), Some(draft)) => return draft.keep_after(&failure, request, origin),
+        (result, draft) => {
+            draft.iter().for_each(Draft::discard);
+            result?
+        }
+    };
+
+    let original = (shrunk.plan == *plan).then(|| RunSize {
+        operations: shrunk.original_operations,
         faults: fault_counts(finding.plan()),
     });
     if original.is_some() {
@@ -186,22 +254,95 @@ pub(crate) fn shrink_and_save(
         manifest::write_plan(&saved.path, ORIGINAL_PLAN_FILE, &json)
             .map_err(|error| write_error(&saved.path.join(ORIGINAL_PLAN_FILE), &error))?;
     }
-    let shrinking = Shrinking { original, is_cut_short, repeats: None };
+    let shrinking = Shrinking { original, is_cut_short: shrunk.is_cut_short, repeats: None };
     record_finding_with(request, (saved.path, plan, checked), origin, shrinking)
+}
+
+impl Draft {
+    /// Saves the first of `plans` that fails, if any does.
+    pub(crate) fn save(
+        request: &HuntRequest,
+        plans: &[&Arc<Plan>],
+        origin: &FindingOrigin,
+    ) -> Result<Option<Self>, Failure> {
+        let (saved, plan, checked) = run_until_failure(request, plans)?;
+        if !has_failed(&checked) {
+            saved.abandon();
+            return Ok(None);
+        }
+
+        let shrinking = Shrinking { is_cut_short: true, ..Shrinking::default() };
+        FindingMetadata::new(request, (&plan, &checked), origin.clone(), shrinking)
+            .write(&saved.path)?;
+        Ok(Some(Self { saved, plan, checked }))
+    }
+
+    /// Removes the run, once a smaller one has been saved.
+    pub(crate) fn discard(&self) {
+        self.saved.abandon();
+    }
+
+    /// Makes the run the hunt's finding.
+    pub(crate) fn keep(
+        self,
+        request: &HuntRequest,
+        origin: FindingOrigin,
+    ) -> Result<SavedFinding, Failure> {
+        self.saved.mark_latest()?;
+        let shrinking = Shrinking { is_cut_short: true, ..Shrinking::default() };
+        record_finding_with(request, (self.saved.path, self.plan, self.checked), origin, shrinking)
+    }
+
+    /// Like [`Self::keep`], and says why the finding was not shrunk.
+    pub(crate) fn keep_after(
+        self,
+        failure: &Failure,
+        request: &HuntRequest,
+        origin: FindingOrigin,
+    ) -> Result<SavedFinding, Failure> {
+        if !stop::is_requested() {
+            print_stderr(&format!("squall: the finding was not shrunk: {}", failure.summary()));
+        }
+        self.keep(request, origin)
+    }
+}
+
+pub(crate) const fn has_failed(checked: &CheckedRun) -> bool {
+    matches!(checked.verdict, RunVerdict::Broken | RunVerdict::NodeError)
+}
+
+/// Like [`run_and_save`], but the first Ctrl-C neither prevents the run nor cuts it short, which
+/// would change its verdict.
+pub(crate) fn run_and_save_whole(
+    request: &HuntRequest,
+    plan: &Arc<Plan>,
+) -> Result<(SavedRunDir, CheckedRun), Failure> {
+    loop {
+        let was_stopped = stop::is_requested();
+        let attempt = || (run_and_save(request, Arc::clone(plan)), stop::is_requested());
+        let (result, is_interrupted) = stop::with_stop_deferred(attempt);
+        if !is_interrupted {
+            return result;
+        }
+        result.iter().for_each(|(saved, _)| saved.abandon());
+        if was_stopped {
+            return Err(Failure::environment("the run was interrupted before it was saved"));
+        }
+    }
 }
 
 /// Runs plans until one fails, and keeps only the last run. For a deterministic node, the first
 /// plan always fails.
-fn run_until_failure<'p>(
+fn run_until_failure(
     request: &HuntRequest,
-    plans: impl Iterator<Item = &'p Arc<Plan>>,
+    plans: &[&Arc<Plan>],
 ) -> Result<(SavedRunDir, Arc<Plan>, CheckedRun), Failure> {
     let mut last: Option<(SavedRunDir, Arc<Plan>, CheckedRun)> = None;
     for plan in plans {
-        let (saved, checked) = run_and_save(request, Arc::clone(plan))?;
-        let has_failed = matches!(checked.verdict, RunVerdict::Broken | RunVerdict::NodeError);
+        let (saved, checked) = run_and_save_whole(request, plan)?;
+        let is_done = has_failed(&checked);
         last.replace((saved, Arc::clone(plan), checked)).iter().for_each(|it| it.0.abandon());
-        if has_failed || stop::is_requested() {
+        if is_done {
             break;
         }
     }
@@ -221,28 +362,16 @@ pub(crate) fn record_finding_with(
     request: &HuntRequest,
     (dir, plan, checked): (PathBuf, Arc<Plan>, CheckedRun),
     origin: FindingOrigin,
-    Shrinking { original, is_cut_short, repeats }: Shrinking,
+    shrinking: Shrinking,
 ) -> Result<SavedFinding, Failure> {
-    // A recording takes another replay, so it waits until the verdict has been shown.
-    let is_deferred = crate::debug::record::is_debuggable(&plan, checked.verdict.as_str());
-    let story = if is_deferred { None } else { crate::story::create(&plan, &checked, &dir) };
-    let metadata = FindingMetadata {
-        subject: request.describe_system_under_test(),
-        origin,
-        original,
-        size: RunSize::from_run(&plan, &checked),
-        repeats,
-        is_cut_short,
-        seed: Some(request.seed),
-        sequence: story.unwrap_or_default(),
-    };
-    write_file(&dir, FINDING_FILE, &format!("{:#}\n", serde_json::json!(metadata)))?;
-    Ok(SavedFinding { dir, plan, checked, metadata })
-}
+    let mut metadata = FindingMetadata::new(request, (&plan, &checked), origin, shrinking);
+    metadata.write(&dir)?;
 
-fn write_file(dir: &Path, name: &str, text: &str) -> Result<(), Failure> {
-    manifest::write(dir, name, text.as_bytes())
-        .map_err(|error| write_error(&dir.join(name), &error))
+    // A recording takes another replay, so it waits until the verdict has been shown.
+    if !crate::debug::record::is_debuggable(&plan, checked.verdict.as_str()) {
+        metadata.sequence = crate::story::create(&plan, &checked, &dir).unwrap_or_default();
+    }
+    Ok(SavedFinding { dir, plan, checked, metadata })
 }
 
 fn write_error(path: &Path, error: &std::io::Error) -> Failure {

@@ -80,7 +80,11 @@ fn hunt(args: &HuntArgs, junit: Option<JunitReport>) -> Result<u8, Failure> {
         return outcome.print(request.test.is_json, junit, Some(request.started_at.elapsed()));
     }
     let outcome = search_nodes(args, &mut request)?;
-    outcome.print(request.test.is_json, junit, Some(request.started_at.elapsed()))
+    let code = outcome.print(request.test.is_json, junit, Some(request.started_at.elapsed()))?;
+    if let Some(finding) = outcome.finding.filter(|_| !request.test.is_json) {
+        crate::debug::print_experiments(&finding.dir);
+    }
+    Ok(code)
 }
 
 /// Performs a hunt on nodes, and saves its finding.
@@ -158,8 +162,6 @@ fn search_in_virtual_time(
         outcome.tally.thoroughness.unreached = hunt.unreached_code();
     }
     if let Some((finding, origin)) = search.found {
-        let mut status = StatusLine::new();
-        status.set("found a violation; shrinking it");
         outcome.finding = Some(finding::shrink_and_save(request, hunt, &finding, origin)?);
     } else if let Some(plan) = search.first_exception.filter(|_| request.shard.is_none()) {
         outcome.exception_run = Some(finding::run_and_save(request, plan)?.0.path);

@@ -249,7 +249,9 @@ impl HuntOutcome {
             let format = || self.to_text(verdict, took, RunNaming::Latest);
             ending::print_slow(&self.headline(verdict), &format)?;
         }
-        Ok(exit_code(verdict))
+        // An interruption only ends a search early, which cannot undo its finding.
+        let has_finding = matches!(verdict, RunVerdict::Broken | RunVerdict::NodeError);
+        Ok(if has_finding { verdict.exit_code() } else { exit_code(verdict) })
     }
 
     fn to_json(&self, result: RunVerdict) -> String {
@@ -529,7 +531,9 @@ impl HuntOutcome {
 /// Appends the violation, the events that led to it, and the faults that it needs.
 fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, out: &mut String) {
     out.push_str(&report::format_violation(&ReportData::new(plan, checked, "hunt")));
-    out.push_str(&story::format(plan, checked, Some(dir)));
+    // The story of nodes takes a moment, and a further Ctrl-C skips it.
+    let tell = || story::format(plan, checked, Some(dir));
+    out.push_str(&if plan.has_servers() { tell() } else { stop::with_stop_deferred(tell) });
     let RunSize { operations, faults } = &metadata.size;
     let is_shrunk =
         metadata.original.is_some() || matches!(metadata.origin, FindingOrigin::Saved(_));
@@ -556,7 +560,7 @@ fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, o
         write_ext4_caveat(plan, out);
     }
     if metadata.is_cut_short {
-        write_row("", "shrinking was cut short, so some of these may be unnecessary", out);
+        write_row("", "shrinking was cut short; the next hunt continues it", out);
     }
     if let Some(ReproductionStats { tried, failed }) = metadata.repeats.filter(|it| it.tried > 0) {
         write_row("reproduces", &format!("in {failed} of {}", pluralize(tried, "repeat")), out);

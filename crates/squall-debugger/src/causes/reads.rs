@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use crate::model::heap::{Datum, ObjectId, ObjectKind, Slot, WriteId};
-use crate::model::source::StatementKind;
+use crate::model::source::{Read, StatementKind};
 use crate::model::{ExecutionId, Model};
 
 /// Maximum number of calls whose results count as a statement's reads. The last ones do.
@@ -39,9 +39,12 @@ impl Model {
             let path =
                 if has_failed { read.path.get(..1).unwrap_or_default() } else { &read.path[..] };
 
+            let extended = self.extend_default(id, read, time);
+            let path = extended.as_deref().filter(|_| !has_failed).unwrap_or(path);
             let Some((trail, is_exact)) = self.resolve(execution.frame, path, time) else {
                 continue;
             };
+            let is_exact = is_exact && extended.is_none();
             // A call such as `get(key, 0)` has a result even if the entry is absent.
             let is_default = read.text.ends_with(')')
                 && trail.last().is_some_and(|slot| self.heap.value(slot, time).is_none());
@@ -70,6 +73,21 @@ impl Model {
             }
         }
         reads
+    }
+
+    /// Returns the path of the part that a statement uses of a default, which is `spare["version"]`
+    /// if `rows.get(key, spare)["version"]` finds no entry.
+    fn extend_default(&self, id: ExecutionId, default: &Read, time: WriteId) -> Option<Vec<Value>> {
+        let mut reads = self.statement_of(id).reads.iter();
+        let lookup = reads.find(|read| {
+            let rest = read.text.split_once(&default.text).filter(|(head, _)| head.ends_with(", "));
+            rest.is_some_and(|(_, rest)| rest.len() > 1 && rest.starts_with(')'))
+        })?;
+
+        let (trail, is_exact) = self.resolve(self.executions[id].frame, &lookup.path, time)?;
+        let is_absent = !is_exact && self.heap.value(trail.last()?, time).is_none();
+        is_absent
+            .then(|| [&default.path[..], lookup.path.get(trail.len()..).unwrap_or(&[])].concat())
     }
 
     /// Returns whether a function has returned a value, rather than reached its end.

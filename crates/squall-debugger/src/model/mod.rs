@@ -279,7 +279,16 @@ impl Model {
 
     /// Returns the incarnation whose start a step is part of.
     pub(crate) fn starting_process(&self, step: StepId) -> Option<&Process> {
-        self.processes.get(&self.steps[step].process?).filter(|process| step <= process.ready_step)
+        let process = self.processes.get(&self.steps[step].process?)?;
+        (step <= process.ready_step && !self.is_early_message(self.handling(step)))
+            .then_some(process)
+    }
+
+    /// Returns whether a step delivers a message that a starting node cannot have waited for.
+    fn is_early_message(&self, id: StepId) -> bool {
+        let step = &self.steps[id];
+        let is_delivery = matches!(step.kind, StepKind::Message | StepKind::Request);
+        is_delivery && !step.is_server && step.input.as_ref().is_some_and(Message::is_unsolicited)
     }
 
     /// Returns the first step of the restart that a step is part of.

@@ -92,6 +92,7 @@ impl Debugger {
 
         let value = self.field_value(*send, field);
         let is_collection = value.is_array() || value.is_object();
+        let is_missing = value.is_null();
         let value = shorten(value.to_string(), SENTENCE_VALUE_CHARS);
         let title = format!("Why is {}.{field} {value}?", message.short_name());
         let mut answer = Answer { title, ..Answer::default() };
@@ -108,6 +109,9 @@ impl Debugger {
             self.add_changes(object, time, &mut answer);
         }
         self.add_links(&links, time, &mut answer);
+        if is_missing {
+            self.add_absence(&links, &mut answer);
+        }
         answer
     }
 

@@ -1,6 +1,7 @@
 //! Answers questions about a recording. `ui/debugger/protocol.d.ts` in `squall-page` lists them.
 
 pub(crate) mod answers;
+pub(crate) mod experiments;
 mod fields;
 mod stack;
 pub(crate) mod steps;

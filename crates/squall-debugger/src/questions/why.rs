@@ -43,7 +43,33 @@ impl Debugger {
             return Answer { title, ..self.why_not(handle, None) };
         }
         self.add_links(&links, *time, &mut answer);
+        if matches!(model.heap.value(slot, *time), None | Some(Datum::Null)) {
+            self.add_absence(&links, &mut answer);
+        }
         answer
+    }
+
+    /// Continues the chain of a missing value with the reasons why it was never stored, if the
+    /// chain ends at a lookup that has found nothing.
+    pub(super) fn add_absence(&self, links: &[Link], answer: &mut Answer) {
+        let model = &self.model;
+        let site = |link: &Link| match link {
+            Link::Send(send) => model.send_site(*send),
+            _ => model.statement_of_link(link),
+        };
+        let Some(lookup) = links.iter().rev().find_map(site) else { return };
+        let mut absent = model.reads(lookup);
+        absent.retain(|read| model.heap.value(read.slot(), read.time).is_none());
+        let [read] = &absent[..] else { return };
+
+        let handle = Handle::new(read.name.clone(), read.slot().clone(), read.time, read.time);
+        let reasons = self.why_not(&handle, None);
+        if !reasons.causes.is_empty() {
+            answer.causes.truncate(answer.causes.len() - usize::from(answer.is_unknown));
+            answer.causes.push(self.cause(format!("found no {}", read.name), lookup));
+            answer.causes.extend(reasons.causes);
+            (answer.is_unknown, answer.omitted) = (false, answer.omitted + reasons.omitted);
+        }
     }
 
     /// Adds the stations of a value, without those in code that only transports messages.

@@ -52,6 +52,11 @@ pub(crate) enum Wire {
 }
 
 impl Message {
+    /// Returns whether it is no response to another message.
+    pub(crate) fn is_unsolicited(&self) -> bool {
+        self.answers.is_none() && !self.body.contains("\"in_reply_to\"")
+    }
+
     pub(crate) fn parse_body(&self) -> Value {
         serde_json::from_str(&self.body).unwrap_or_default()
     }

@@ -7,7 +7,7 @@ use serde_json::value::RawValue;
 use squall_collections::{SortedMap, SortedSet};
 use squall_history::strip_colors;
 use squall_history::trace::{Header, Kind, Line, Role};
-use squall_view::FaultSpan;
+use squall_view::{FaultSpan, describe_fields};
 
 use super::{
     Capture, FailedPart, Message, Outage, Recording, RecordingError, Step, StepKind, TIMER, VERSION,
@@ -48,6 +48,8 @@ struct Reader<'a> {
     lost: SortedSet<u64>,
     /// The step that each server took last.
     latest: SortedMap<String, usize>,
+    /// For each client, the step that has sent the last reply with any fields in its operation.
+    claims: SortedMap<String, usize>,
     until_ns: Option<u64>,
 }
 
@@ -206,6 +208,9 @@ impl<'a> Reader<'a> {
             is_evidence: client.is_some_and(|(_, is_proof)| *is_proof),
             ..Message::default()
         };
+        if self.clients.contains_key(to) && !describe_fields(&message.body).is_empty() {
+            self.claims.extend(self.latest.get(&*line.a).map(|step| (to.to_owned(), *step)));
+        }
         if !is_copy && let Some(step) = self.latest_step(&line.a) {
             step.sent.push(message.clone());
         }
@@ -276,8 +281,23 @@ impl<'a> Reader<'a> {
         if stage == "invoke" {
             let is_proof = line.index.is_some_and(|index| self.proof.contains(&index));
             self.clients.insert(line.a.to_string(), (label_client(line), is_proof));
+            self.claims.remove(&*line.a);
         } else if line.index.is_some() && line.index.as_ref() == self.proof.iter().max() {
             self.until_ns = Some(line.t);
+            self.remove_follow_up(&line.a);
+        }
+    }
+
+    /// A client may act on a wrong reply within the same operation, as it commits the offsets of
+    /// a poll. A mere acknowledgment of that is no part of the failure.
+    fn remove_follow_up(&mut self, client: &str) {
+        let (Some(claim), steps) = (self.claims.get(client), &mut self.recording.steps) else {
+            return;
+        };
+        let is_request =
+            |step: &Step| step.input.as_ref().is_some_and(|input| input.peer == client);
+        if let Some(offset) = steps[claim + 1..].iter().position(is_request) {
+            steps.truncate(claim + 1 + offset);
         }
     }
 

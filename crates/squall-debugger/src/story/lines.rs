@@ -59,11 +59,12 @@ impl<'a> Selection<'a> {
     }
 
     /// Adds the cheapest lines. Beyond the usual length, only important ones are added.
-    pub(super) fn fill(&mut self, mut ranked: Vec<RankedLine>) {
+    pub(super) fn fill(&mut self, mut ranked: Vec<RankedLine>, is_lesson: bool) {
+        let rows_max = if is_lesson { weights::LESSON_ROWS_MAX } else { weights::ROWS_MAX };
         loop {
             let limit = match Cost::try_from(self.rows) {
                 Ok(rows) if rows < weights::USUAL_ROWS => weights::USUAL_MAX,
-                Ok(rows) if rows < weights::ROWS_MAX => weights::IMPORTANT_MAX,
+                Ok(rows) if rows < rows_max => weights::IMPORTANT_MAX,
                 _ => return,
             };
 

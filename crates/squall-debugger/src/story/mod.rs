@@ -54,7 +54,8 @@ impl Story {
         let mut selection = Selection::new(model);
         add_required(&mut selection, &slice, &evidence);
         let own_statements = starter::find_own_statements(model, &recording.starter);
-        selection.fill(ranking::rank(&slice, &own_statements, evidence.witness(model)));
+        let ranked = ranking::rank(&slice, &own_statements, evidence.witness(model));
+        selection.fill(ranked, !own_statements.is_empty());
         for note in faults::find_notes(model, &selection.steps) {
             selection.add_step(note);
         }

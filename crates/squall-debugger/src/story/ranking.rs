@@ -4,17 +4,13 @@ use std::cmp::Reverse;
 
 use squall_collections::{SortedMap, SortedSet, sort};
 
-use super::roles::{Role, Roles};
+use super::roles::Roles;
 use super::slice::Slice;
 use super::weights::{self, Cost};
 use crate::model::heap::WriteId;
 use crate::model::source::StatementKind;
 use crate::model::{ExecutionId, Model, StatementId};
 use crate::recording::Message;
-
-/// A branch is rare up to the first number of executions, and routine beyond the second.
-const RARE_EXECUTIONS_MAX: usize = 4;
-const ROUTINE_EXECUTIONS: usize = 30;
 
 pub(super) struct RankedLine {
     pub(super) at: ExecutionId,
@@ -38,8 +34,6 @@ struct Ranker<'a> {
     slice: &'a Slice<'a>,
     own_statements: &'a SortedSet<StatementId>,
     roles: Roles<'a>,
-    /// The number of executions of each statement with each outcome.
-    counts: SortedMap<(StatementId, Option<bool>), usize>,
     lost_sends: SortedSet<ExecutionId>,
 }
 
@@ -103,48 +97,29 @@ pub(super) fn has_changes(model: &Model, at: ExecutionId) -> bool {
 impl<'a> Ranker<'a> {
     fn new(slice: &'a Slice<'a>, own_statements: &'a SortedSet<StatementId>) -> Self {
         let model = slice.model;
-        let mut counts: SortedMap<_, usize> = SortedMap::new();
-        for execution in &model.executions {
-            *counts.entry((execution.statement, execution.outcome)).or_default() += 1;
-        }
-
         let lost = model.send_sites.iter().filter(|(send, _)| model.message(**send).is_lost);
         let lost_sends = lost.map(|(_, site)| *site).collect();
-        Self { slice, own_statements, roles: Roles::new(model), counts, lost_sends }
+        Self { slice, own_statements, roles: Roles::new(model), lost_sends }
     }
 
     /// Returns what a statement costs apart from its distance.
     fn adjustment(&self, at: ExecutionId) -> Cost {
         let slice = self.slice;
         let execution = &slice.model.executions[at];
-        let count =
-            |outcome| self.counts.get(&(execution.statement, outcome)).copied().unwrap_or(0);
-        let role = self.roles.of(at);
-
-        let is_setup = is_setup(slice, at);
-        let is_rare = count(execution.outcome) <= RARE_EXECUTIONS_MAX;
-        let is_routine = count(execution.outcome) > ROUTINE_EXECUTIONS;
-        let is_one_sided = execution.outcome.is_none_or(|outcome| count(Some(!outcome)) == 0);
-        let is_minority =
-            execution.outcome.is_some_and(|outcome| count(Some(outcome)) < count(Some(!outcome)));
         let is_carrier = slice.carriers.contains(&at) || slice.contributions.contains(&at);
         let is_own = self.own_statements.contains(&execution.statement);
         let has_starter =
             slice.model.steps[execution.step].is_server && !self.own_statements.is_empty();
 
         let adjustments = [
-            (is_setup, weights::SETUP),
+            (is_setup(slice, at), weights::SETUP),
             (has_starter && !is_own && !is_carrier, weights::GIVEN_LINE),
-            (is_routine, weights::ROUTINE),
             (is_own, -weights::OWN_LINE),
             (is_carrier, -weights::CARRIER),
-            (is_rare && !is_setup && role != Role::Call, -weights::RARE),
-            (is_one_sided && role == Role::Decision, -weights::ONE_SIDED),
-            (is_minority, -weights::MINORITY),
             (self.lost_sends.contains(&at), -weights::LOST),
         ];
         let applied = adjustments.into_iter().filter(|(applies, _)| *applies);
-        role.cost() + applied.map(|(_, cost)| cost).sum::<Cost>()
+        self.roles.of(at).cost() + applied.map(|(_, cost)| cost).sum::<Cost>()
     }
 }
 

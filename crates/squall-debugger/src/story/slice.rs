@@ -128,14 +128,10 @@ impl<'a> Slice<'a> {
         slice.add_lost_record(&evidence.steps);
         let forward = slice.search();
 
-        // A statement that links a cause with the wrong reply is in both searches.
-        slice.statements.clone_from(&backward);
+        slice.statements = backward;
         for (at, distance) in forward {
             let known = slice.statements.entry(at).or_insert(distance);
-            if backward.contains_key(&at) {
-                let gap = (*known - distance).abs();
-                *known = distance.min(*known) - (weights::BOTH_WAYS - gap / 2).max(0);
-            }
+            *known = distance.min(*known);
         }
         slice
     }
@@ -364,9 +360,9 @@ impl<'a> Slice<'a> {
             };
 
             // A condition that has looked at this very entry is about it, and not about another.
-            let reads_slot =
-                |at: &ExecutionId| model.reads(*at).iter().any(|read| read.slot() == last);
-            let count = if model.is_named(last.object) { 0 } else { READ_SKIPS_MAX };
+            let entry = trail.iter().find(|part| !is_named(part));
+            let reads_slot = |at: &ExecutionId| entry.is_some_and(|it| reads_entry(model, *at, it));
+            let count = if entry.is_some() { READ_SKIPS_MAX } else { 0 };
             for candidates in self.skips.find(name, since, time) {
                 let relevant: Vec<_> = candidates.take(SKIPS_MAX).filter(is_relevant).collect();
                 match relevant.iter().copied().take(count).find(reads_slot) {
@@ -425,4 +421,14 @@ impl<'a> Slice<'a> {
         }
         self.add(Item::Value(path, time, 0), distance);
     }
+}
+
+/// Returns whether a statement has read an entry or a part of it, perhaps through a local copy.
+fn reads_entry(model: &Model, at: ExecutionId, entry: &Slot) -> bool {
+    let reads = model.reads(at);
+    let locals = reads.iter().filter(|read| read.trail.len() == 1 && model.is_local(read.slot()));
+    let writes = locals.filter_map(|read| model.heap.last_write(read.slot(), read.time));
+    let authors = writes.filter_map(|id| model.heap.writes[id].author);
+    let copied = authors.flat_map(|author| model.reads(author));
+    reads.iter().cloned().chain(copied).any(|read| read.trail.contains(entry))
 }

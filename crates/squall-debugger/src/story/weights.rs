@@ -1,7 +1,7 @@
 //! The costs by which a story ranks its lines. `README.md` shows how they add up.
 //!
-//! One data dependence costs 10. The values were tuned on the development set of
-//! `benches/debugger`, so score that again after changing one.
+//! One data dependence costs 10. The costs make a story explain the symptom. They do not find the
+//! faulty line, apart from [`OWN_LINE`]; `benches/debugger` compares them with chance.
 
 pub(super) type Cost = i32;
 
@@ -64,14 +64,6 @@ pub(super) const CARRIER: Cost = 20;
 pub(super) const CENTRAL: Cost = 10;
 /// A statement whose message was lost.
 pub(super) const LOST: Cost = 20;
-/// A statement or a branch that the run has seldom taken.
-pub(super) const RARE: Cost = 10;
-/// The less frequent outcome of a condition.
-pub(super) const MINORITY: Cost = 5;
-/// A decision that has never gone the other way, as a check that lets everything pass.
-pub(super) const ONE_SIDED: Cost = 15;
-/// A statement that both searches reach, less half the difference between its two distances.
-pub(super) const BOTH_WAYS: Cost = 10;
 
 // Surcharges.
 
@@ -79,8 +71,6 @@ pub(super) const BOTH_WAYS: Cost = 10;
 pub(super) const SETUP: Cost = 30;
 /// A line of a server's starter that has not carried the wrong value, such as its validation.
 pub(super) const GIVEN_LINE: Cost = 25;
-/// A statement or a branch that the run has taken very often.
-pub(super) const ROUTINE: Cost = 10;
 /// Each line that the story already shows in the same step.
 pub(super) const CROWDING: Cost = 2;
 /// The first line of a step that the story does not show yet.
@@ -88,13 +78,15 @@ pub(super) const NEW_STEP: Cost = 10;
 /// Each other step in which the story already shows the same line.
 pub(super) const REPEATED: Cost = 55;
 /// Replaces [`REPEATED`] if the two executions differ in their outcome, or in having an effect.
-pub(super) const CONTRASTED: Cost = 30;
+pub(super) const CONTRASTED: Cost = 10;
 
 // The length of a story, in estimated rows of a report.
 
 /// Up to this length, the story takes lines that cost at most [`USUAL_MAX`].
 pub(super) const USUAL_ROWS: Cost = 30;
-pub(super) const USUAL_MAX: Cost = 45;
-/// Up to this length, it takes those that cost at most [`IMPORTANT_MAX`].
-pub(super) const ROWS_MAX: Cost = 85;
-pub(super) const IMPORTANT_MAX: Cost = 20;
+pub(super) const USUAL_MAX: Cost = 55;
+/// Up to this length, it takes those that cost at most [`IMPORTANT_MAX`]. More lines would show the
+/// faulty one no more often than chance, unless they are a learner's own.
+pub(super) const ROWS_MAX: Cost = 36;
+pub(super) const LESSON_ROWS_MAX: Cost = 70;
+pub(super) const IMPORTANT_MAX: Cost = 30;

@@ -7,6 +7,7 @@ mod text;
 use serde_json::{Value, json};
 
 use crate::questions::answers::Answer;
+use crate::questions::experiments::Experiments;
 use crate::questions::{Debugger, QuestionError, Recorder};
 use crate::recording::Print;
 
@@ -124,6 +125,13 @@ impl Debugger {
             }
         };
         Ok((self.format_answer(&answer, matches!(query, Query::Why(_))), json!(answer)))
+    }
+
+    /// Returns the results of experiments as text and as JSON.
+    #[must_use]
+    pub fn report_experiments(&self, experiments: &Experiments) -> (String, Value) {
+        let answer = self.describe_experiments(experiments);
+        (self.format_answer(&answer, false), json!(answer))
     }
 
     /// Returns the number of the story's step at which a reader should begin.

@@ -24,11 +24,35 @@ impl Debugger {
         sequence.steps = self.story.steps.keys().map(|step| self.sequence_step(*step)).collect();
         sequence.omitted = self.model.steps.len() - sequence.steps.len();
         sequence.notice.clone_from(&self.recording.notice);
+        sequence.question = self.first_question();
 
         let witnesses = self.model.steps.iter().filter(|step| step.is_evidence);
         sequence.is_disagreement =
             witnesses.map(|step| &step.node).collect::<SortedSet<_>>().len() > 1;
         sequence
+    }
+
+    /// Asks about the first value of the wrong reply that a line has sent, or else for the lines
+    /// of the step in which the failure shows.
+    fn first_question(&self) -> Vec<String> {
+        let model = &self.model;
+        if model.executions.is_empty() {
+            return Vec::new();
+        }
+
+        let mut wrong = self.story.wrong.iter().filter(|_| self.story.exception.is_none());
+        let about_value = wrong.find_map(|(send, field)| {
+            let step =
+                self.story.step_showing(model, model.executions[model.send_site(*send)?].step)?;
+            let name = format!("{}.{field}", model.message(*send).short_name());
+            self.find_field(&name, step)?;
+            Some(vec![self.label(step), "--why".to_owned(), name])
+        });
+
+        let has_lines = !self.story.lines(model, self.story.decisive).is_empty();
+        let arguments =
+            about_value.or_else(|| has_lines.then(|| vec![self.label(self.story.decisive)]));
+        arguments.map(|rest| [vec!["--step".to_owned()], rest].concat()).unwrap_or_default()
     }
 
     fn sequence_step(&self, id: StepId) -> SequenceStep {
@@ -93,7 +117,11 @@ fn join_effects(effects: Vec<String>) -> String {
     let mut text = String::new();
     for effect in effects {
         let is_message = effect.starts_with("sends ") || effect.starts_with("raises ");
-        if text.is_empty() {
+        // Each value has been abbreviated already, and any of them may be the one that decides.
+        let has_reads = ["true, ", "false, ", "reads "].iter().any(|it| effect.starts_with(it));
+        if text.is_empty() && has_reads {
+            text = effect;
+        } else if text.is_empty() {
             let limit = if effect.contains(" → ") { CHANGE_CHARS_MAX } else { EFFECT_CHARS_MAX };
             text = shorten(effect, limit);
         } else if is_message || text.len() + effect.len() <= EFFECT_CHARS_MAX {

@@ -84,7 +84,7 @@ export class AnswerTrail {
       button(label, () => this.#actions.back(), "text-button"),
       element("h3", {}, asked.title),
       // The heading already has the question.
-      !title.endsWith("?") && element("p", {}, title.replace(/^Why .*\? /, "")),
+      !title.endsWith("?") && element("p", {}, title.replace(/^(Why .*\?|Experiments:) /, "")),
       ...this.#renderWhyNot(asked),
       element("ol", {}, ...rows),
       omitted > 0 && element("p", { class: "aside" }, `And ${omitted} more.`),
@@ -116,12 +116,25 @@ export class AnswerTrail {
     const hasCode = ask !== "when" && ask !== "print";
     fill(
       row,
-      element("span", {}, element("b", {}, line.node), ` ${text}`),
+      ask === "experiments"
+        ? element("span", {}, ...renderSentence(`${text}.`))
+        : element("span", {}, element("b", {}, line.node), ` ${text}`),
       element("small", {}, `${formatPlace(line)} at ${formatSeconds(line.t)}`),
       hasCode && element("code", {}, line.code),
     );
     return element("li", {}, row, ask !== "print" && renderEffects(line, this.#actions));
   }
+}
+
+/** Shows the parts between backquotes as code. @param {string} text */
+function renderSentence(text) {
+  return text.split("`").map((part, index) => (index % 2 ? element("samp", {}, part) : part));
+}
+
+/** @param {() => void} start */
+export function renderExperimentOffer(start) {
+  const explanation = " to find single changes that make this run pass.";
+  return element("p", {}, button("Run experiments", start, "text-button"), explanation);
 }
 
 /** @param {boolean} isSaved */

@@ -23,6 +23,8 @@ export interface Questions {
   /** Replays the run with these prints in place of earlier ones, and lists their output. All ids
    * stay valid. After an error, the earlier recording remains. */
   print: [{ prints: Print[] }, Answer];
+  /** Replays the run with one line changed at a time, and lists changes that make it pass. */
+  experiments: [object, Answer];
 }
 
 export type Question = { [K in keyof Questions]: { ask: K } & Questions[K][0] }[keyof Questions];
@@ -42,6 +44,8 @@ export interface Overview {
   /** The id of the step at which the view opens. */
   decisive: number;
   stepCount: number;
+  /** Whether `experiments` has an answer. */
+  canExperiment?: boolean;
   prints: Print[];
 }
 

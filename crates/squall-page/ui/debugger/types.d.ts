@@ -65,7 +65,10 @@ export interface Position {
 }
 
 /** A question whose result is an `Answer`. */
-export type Inquiry = Extract<Question, { ask: "why" | "whyNot" | "whyRan" | "when" | "print" }>;
+export type Inquiry = Extract<
+  Question,
+  { ask: "why" | "whyNot" | "whyRan" | "when" | "print" | "experiments" }
+>;
 
 /** The requests of the view's parts. They are handled in order, and errors are displayed. */
 export interface Actions {

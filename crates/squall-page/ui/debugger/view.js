@@ -4,7 +4,7 @@
 /** @import { Line, Overview, Print } from "./protocol.js" */
 /** @import { Actions, Host, Place, Position } from "./types.js" */
 
-import { AnswerTrail, renderIntroduction } from "./answers.js";
+import { AnswerTrail, renderExperimentOffer, renderIntroduction } from "./answers.js";
 import { drawCluster } from "./cluster.js";
 import { capitalize, describeError, fill, refill } from "./elements.js";
 import { DebuggerLayout } from "./layout.js";
@@ -116,7 +116,11 @@ class RecordingView {
 
     this.#steps = new StepList(overview, host.ask, this.#actions);
     this.#variables = new VariableTrees(host, this.#actions);
-    this.#answers = new AnswerTrail(this.#actions, renderIntroduction(Boolean(host.isSaved)));
+    const introduction = renderIntroduction(Boolean(host.isSaved));
+    if (overview.canExperiment) {
+      introduction.push(renderExperimentOffer(() => view.enqueue(() => this.#experiment())));
+    }
+    this.#answers = new AnswerTrail(this.#actions, introduction);
     this.#code = host.createCodeView(overview.files, (place, movesFocus) => {
       view.enqueue(() => this.#pick(place, movesFocus));
     });
@@ -271,6 +275,12 @@ class RecordingView {
       await this.select(cause.step, cause.line);
     }
     this.#answers.root.focus();
+  }
+
+  async #experiment() {
+    this.#layout.showStatus("busy", "Replaying the run with one line changed at a time…");
+    await this.#inquire({ question: { ask: "experiments" }, title: "Experiments" });
+    this.#layout.clearStatus();
   }
 
   async #back() {

@@ -49,6 +49,9 @@ pub struct EventSequence {
     /// Why the story has no lines of code, or lacks the start of the run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub notice: Option<String>,
+    /// The arguments of `squall debug` for the best first question, if the run was recorded.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub question: Vec<String>,
 }
 
 /// One event of a [`EventSequence`]. Its texts come from nodes, and are not escaped.

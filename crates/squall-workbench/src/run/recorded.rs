@@ -55,8 +55,15 @@ pub fn recorded_process_spec(
     process_spec_with_env(plan, node, data, &[settings(plan, prints)])
 }
 
-/// The user's code is in the directory of the program, or of the script that it interprets.
 fn settings(plan: &Plan, prints: &Value) -> (OsString, OsString) {
+    let settings = json!({ "root": source_root(plan).to_string_lossy(), "prints": prints });
+    (recorder::VARIABLE.into(), settings.to_string().into())
+}
+
+/// Returns the directory of the program, or of the script that it interprets. The paths in a
+/// recording are relative to it.
+#[must_use]
+pub fn source_root(plan: &Plan) -> PathBuf {
     let knobs = &plan.knobs;
     let cwd = std::env::current_dir()
         .unwrap_or_default()
@@ -76,11 +83,7 @@ fn settings(plan: &Plan, prints: &Value) -> (OsString, OsString) {
     } else {
         program.parent().map_or(cwd, Path::to_owned)
     };
-    let root = root.canonicalize().unwrap_or(root);
-    (
-        recorder::VARIABLE.into(),
-        json!({ "root": root.to_string_lossy(), "prints": prints }).to_string().into(),
-    )
+    root.canonicalize().unwrap_or(root)
 }
 
 /// Shows a program's turns to a listener, and hides the recorder's messages from the World.

@@ -66,8 +66,8 @@ impl<'a> MessageTester<'a> {
             false => BUILT_IN_LINES_MAX / checked.last.1.max(1),
         });
         // Each run of a program that hangs takes seconds.
-        let has_hung = checked.findings.iter().any(|(finding, _)| finding.code == "SQ07");
-        let is_possible = plan.clock == ClockKind::Virtual && !plan.has_servers() && !has_hung;
+        let is_possible =
+            plan.clock == ClockKind::Virtual && !plan.has_servers() && !checked.has_hung();
         let replays_left = if is_possible && affordable >= REPLAYS_MIN { affordable } else { 0 };
         Self { plan, hash: checked.hash, own_node, stop, replays_left, runner: None }
     }

@@ -80,6 +80,14 @@ const PROGRESS_GUARANTEE: &str = "every node makes progress after the faults";
 const FAULTS_TAKE_EFFECT: &str = "the requested faults take effect";
 
 impl CheckedRun {
+    /// Returns whether a step of a node never ended. Such a node is killed, unlike one that only
+    /// leaves requests unanswered.
+    #[must_use]
+    pub fn has_hung(&self) -> bool {
+        let has_exited = |node: &str| self.exits.iter().any(|(exited, _)| exited == node);
+        self.findings.iter().any(|(finding, _)| finding.code == "SQ07" && has_exited(&finding.node))
+    }
+
     /// Returns the outcome of a guarantee, given its current or former name.
     #[must_use]
     pub fn outcome(&self, promise: &str) -> Option<&Outcome> {

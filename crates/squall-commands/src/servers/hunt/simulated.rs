@@ -11,7 +11,7 @@ use squall_terminal::stop;
 use squall_workbench::hunt::Limits;
 use squall_workbench::manifest::Additions;
 use squall_workbench::server_hunt::{ServerHunt, ServerRun};
-use squall_workbench::{RunVerdict, write_results};
+use squall_workbench::write_results;
 use squall_world::{Plan, ProcessPool};
 
 use super::progress::Progress;
@@ -19,7 +19,7 @@ use super::trial;
 use crate::hunt::ProgressLine;
 use crate::hunt::distinct::FindingCounts;
 use crate::hunt::evidence::ErrorRun;
-use crate::hunt::finding::{self, FindingOrigin, RunSize, SavedFinding, Shrinking};
+use crate::hunt::finding::{self, Draft, FindingOrigin, RunSize, SavedFinding, Shrinking};
 use crate::hunt::report::{self, HuntOutcome, HuntScope};
 use crate::hunt::request::HuntRequest;
 use crate::servers::simulation::{Obstacle, Simulator};
@@ -237,28 +237,31 @@ fn shrink_and_save(
     best: ServerRun,
     origin: FindingOrigin,
 ) -> Result<Result<SavedFinding, (PathBuf, String)>, Failure> {
-    let is_shrunk = request.test.shrinks && matches!(origin, FindingOrigin::Run(_));
+    let is_shrunk = request.test.shrinks && origin.is_unshrunk();
     let original = is_shrunk.then(|| RunSize::from_run(&best.plan, &best.checked));
     let mut status = StatusLine::new();
     status.set("found a violation; shrinking it");
+    // A lesson's check would repeat its short hunt anyway.
+    let draft = (is_shrunk && !hunt.is_brief).then(|| Draft::save(request, &[&best.plan], &origin));
+    let draft = draft.transpose()?.flatten();
     let (best, is_cut_short) = match is_shrunk {
         true => hunt.shrink(simulator, best, request.shrink_time, stop::flag()),
         false => (best, false),
     };
     status.clear();
-    // This run uses no snapshot. An interruption must not lose the finding, or cut its run short.
-    let save =
-        || stop::with_stop_deferred(|| finding::run_and_save(request, Arc::clone(&best.plan)));
-    let was_stopped = stop::is_requested();
-    let mut result = save();
-    if stop::is_requested() && !was_stopped {
-        if let Ok((saved, _)) = &result {
+    // This run uses no snapshot.
+    let (saved, checked) = match (finding::run_and_save_whole(request, &best.plan), draft) {
+        (Ok((saved, checked)), Some(draft)) if !finding::has_failed(&checked) => {
             saved.abandon();
+            return draft.keep(request, origin).map(Ok);
         }
-        result = save();
-    }
-    let (saved, checked) = result?;
-    if !matches!(checked.verdict, RunVerdict::Broken | RunVerdict::NodeError) {
+        (Err(failure), Some(draft)) => return draft.keep_after(&failure, request, origin).map(Ok),
+        (result, draft) => {
+            draft.iter().for_each(Draft::discard);
+            result?
+        }
+    };
+    if !finding::has_failed(&checked) {
         let (dir, why) = (saved.path.join(UNREPEATED_DIR), best.checked.explain_verdict());
         fs::create_dir(&dir)?;
         let history = squall_history::formats::edn::write(&best.checked.history);

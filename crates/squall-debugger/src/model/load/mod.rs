@@ -20,7 +20,7 @@ use self::inputs::Inputs;
 use self::servers::Traffic;
 use super::heap::{ObjectId, WriteId};
 use super::{ExecutionId, Extent, Handover, Model, Process, StepId};
-use crate::recording::{Step, StepKind};
+use crate::recording::{Message, Step, StepKind};
 
 /// The ids of one recorder.
 #[derive(Default)]
@@ -99,6 +99,8 @@ impl Model {
             let extent = Extent { executions, writes };
             if has_identity && !starts_node(&turn) {
                 model.push_parts(turn, &extent, &senders);
+            } else if has_identity && model.has_early_message(&turn) {
+                model.push_last_turn_of_start(turn, &extent, &senders);
             } else {
                 model.push_step(turn, extent, &senders);
             }
@@ -139,9 +141,7 @@ impl Model {
             Some(input) => recorder.inputs.deliver(id, input),
             None => {}
         }
-        let is_unsolicited = input.is_some_and(|input| {
-            input.answers.is_none() && !input.body.contains("\"in_reply_to\"")
-        });
+        let is_unsolicited = input.is_some_and(Message::is_unsolicited);
 
         let batches = std::mem::take(&mut turn.batches);
         let mut loader = Loader {
@@ -175,6 +175,29 @@ impl Model {
             senders.push(queue.and_then(VecDeque::pop_front).flatten());
         }
         senders
+    }
+
+    /// Returns whether a message has arrived before the turn that ends its recipient's start.
+    fn has_early_message(&self, turn: &Step) -> bool {
+        let process = turn.process.and_then(|number| self.processes.get(&number));
+        let mut earlier = process.into_iter().flat_map(|it| it.first_step..self.steps.len());
+        earlier.any(|id| self.steps[id].process == turn.process && self.is_early_message(id))
+    }
+
+    /// Adds a turn that answers `init`, and may go on to handle the messages that have waited.
+    fn push_last_turn_of_start(
+        &mut self,
+        turn: Step,
+        extent: &Extent,
+        senders: &[Option<ExecutionId>],
+    ) {
+        let (first, process) = (self.steps.len(), turn.process);
+        self.push_parts(turn, extent, senders);
+
+        let ready = (first..self.steps.len()).find(|id| starts_node(&self.steps[*id]));
+        if let Some(process) = process.and_then(|number| self.processes.get_mut(&number)) {
+            process.ready_step = ready.unwrap_or(first);
+        }
     }
 
     /// With threads, a node needs several turns to answer `init`. They are parts of one step.

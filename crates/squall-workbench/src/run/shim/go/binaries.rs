@@ -22,7 +22,7 @@ pub(crate) fn is_go_binary(program: &Path) -> bool {
 }
 
 /// Returns the directory of a binary's main package. Its module must contain the binary or `root`.
-pub(super) fn find_source(binary: &Path, root: Option<&Path>) -> Option<PathBuf> {
+pub(crate) fn find_source(binary: &Path, root: Option<&Path>) -> Option<PathBuf> {
     let information = run(Command::new("go").args(["version", "-m"]).arg(binary)).ok()?;
     let package = value_after(&information, "path")?;
 

@@ -22,7 +22,7 @@ use squall_terminal::out::{escape_for_display, print_stderr};
 use squall_world::ProcessSpec;
 use tempfile::NamedTempFile;
 
-pub(crate) use self::binaries::is_go_binary;
+pub(crate) use self::binaries::{find_source, is_go_binary};
 pub(super) use self::overlay::Files;
 pub(super) use self::server::build_server;
 use self::toolchain::{Toolchain, run};
@@ -119,7 +119,7 @@ pub(super) fn rebuild_binary(spec: &ProcessSpec) -> Result<Option<PathBuf>, Prog
 
     let root =
         purpose.recorder_settings().map_or_else(|| spec.directory.clone(), recorded::root_of);
-    let Some(source) = binaries::find_source(&spec.program, root.as_deref()) else {
+    let Some(source) = find_source(&spec.program, root.as_deref()) else {
         let why = format!(
             "cannot find the Go source of {}; try: pass its source directory to --bin",
             spec.program.display()

@@ -77,11 +77,8 @@ impl Hunt {
         let report = runner.run(original, self.bounds(), World::run)?;
         let events = report.events;
         let checked = check_run_without_minimizing(original, report);
-        // Each run of a program that hangs takes seconds. It is then killed, unlike a node that
-        // only leaves requests unanswered.
-        let has_hung = checked.findings.iter().any(|(finding, _)| finding.code == "SQ07")
-            && checked.verdict == RunVerdict::NodeError
-            && !checked.exits.is_empty();
+        // Each run of a program that hangs takes seconds.
+        let has_hung = checked.has_hung() && checked.verdict == RunVerdict::NodeError;
         let Some(violation) =
             ViolationKind::from_failed_run(original, &checked).filter(|_| !has_hung)
         else {

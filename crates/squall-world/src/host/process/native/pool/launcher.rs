@@ -23,8 +23,8 @@ use super::super::interpreter::resolve_script_interpreter;
 use crate::host::process::language::first_line;
 use crate::host::process::start::{HASH_SEED_VARIABLE, HUNT_VARIABLE, find_in_path};
 
-/// The course's hooks are installed only if this is set, but each copy has its own path in it.
-const SYNC_LOG_VARIABLE: &str = "SQUALL_SYNC_LOG";
+/// Each copy has its own value of these, but a launcher must know whether they are set.
+const PER_COPY_VARIABLES: [&str; 2] = ["SQUALL_SYNC_LOG", "SQUALL_EXPERIMENT"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Interpreter {
@@ -94,8 +94,8 @@ impl LaunchCommand {
         let hash_seed = (HASH_SEED_VARIABLE.into(), spec.hash_seed().into());
         let mut identity = format!("{:?}", (&self.program, &self.args, &self.directory));
         for (name, value) in spec.env.iter().chain([&hash_seed]) {
-            if name == SYNC_LOG_VARIABLE {
-                identity.push_str(SYNC_LOG_VARIABLE);
+            if let Some(name) = PER_COPY_VARIABLES.iter().find(|it| name == *it) {
+                identity.push_str(name);
             } else if !self.launcher.copy_variables.iter().any(|it| name == it) {
                 identity.push_str(&format!("{name:?}={value:?}"));
             }
@@ -115,7 +115,7 @@ impl LaunchCommand {
         }
         for (name, value) in &spec.env {
             let name = name.to_str()?;
-            if name == SYNC_LOG_VARIABLE || env.contains_key(name) {
+            if PER_COPY_VARIABLES.contains(&name) || env.contains_key(name) {
                 env.insert(name.to_owned(), value.to_str()?.into());
             }
         }

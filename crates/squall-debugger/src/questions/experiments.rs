@@ -1,0 +1,101 @@
+//! Presents the results of experiments, which the caller has performed.
+
+use squall_terminal::out::pluralize;
+
+use super::Debugger;
+use super::answers::{Answer, Cause};
+use crate::model::source::StatementKind;
+use crate::model::{ExecutionId, StepId};
+
+/// The result of replaying a failure with one change at a time.
+#[derive(Clone, Debug)]
+pub struct Experiments {
+    /// The number of changes.
+    pub tried: u64,
+    /// The changes to show, the best first.
+    pub passing: Vec<Experiment>,
+}
+
+/// A change that makes the run pass, and the place where it first takes effect.
+#[derive(Clone, Debug)]
+pub struct Experiment {
+    /// A sentence without its period.
+    pub text: String,
+    /// The node.
+    pub node: String,
+    /// The time in µs.
+    pub t: u64,
+    /// The path of the source file.
+    pub file: String,
+    /// A line of the statement.
+    pub line: u32,
+    /// Whether the change skips a statement, which is then no condition.
+    pub is_skip: bool,
+    /// Which of the evaluations of that code at that time it changes, from 0.
+    pub index: usize,
+    /// The number of those evaluations.
+    pub count: usize,
+}
+
+impl Debugger {
+    /// Returns the paths of the recorded files.
+    pub fn source_paths(&self) -> impl Iterator<Item = &str> {
+        self.model.sources.iter().map(|source| source.path.as_str())
+    }
+
+    /// Returns the time in µs at which the recording ends.
+    #[must_use]
+    pub fn end_us(&self) -> u64 {
+        self.model.steps.last().map_or(0, |step| step.t)
+    }
+
+    pub(crate) fn describe_experiments(&self, experiments: &Experiments) -> Answer {
+        let tried = pluralize(experiments.tried, "replay");
+        let title = match experiments.passing.len() {
+            0 => format!("Experiments: {tried} with one change each. None has passed."),
+            _ => format!(
+                "Experiments: {tried} with one change each. A change that makes this run pass \
+                 need not be at the bug."
+            ),
+        };
+        let causes = experiments.passing.iter().map(|it| self.describe_experiment(it)).collect();
+        Answer { title, causes, ..Answer::default() }
+    }
+
+    fn describe_experiment(&self, experiment: &Experiment) -> Cause {
+        let model = &self.model;
+        let Experiment { text, node, t, file, line, .. } = experiment;
+        let is_part = |id: &StepId| {
+            let step = &model.steps[*id];
+            step.node == *node && step.is_turn() && step.t == *t
+        };
+        let parts = Vec::from_iter((0..model.steps.len()).filter(is_part));
+
+        let executions = parts.iter().flat_map(|step| model.extents[*step].executions.clone());
+        let on_line = executions.filter(|at| {
+            let (execution, statement) = (&model.executions[*at], model.statement_of(*at));
+            model.sources[execution.statement.0].path == *file
+                && (statement.line..=statement.end).contains(line)
+                && execution.resumes.is_none()
+                && !(experiment.is_skip && statement.kind == StatementKind::Condition)
+        });
+        let mut on_line: Vec<ExecutionId> = on_line.collect();
+        let outermost = on_line.iter().map(|at| model.executions[*at].statement).min();
+        on_line.retain(|at| Some(model.executions[*at].statement) == outermost);
+
+        // Another iteration of a loop would show the wrong values.
+        let at = match on_line[..] {
+            [only] => Some(only),
+            _ if on_line.len() == experiment.count => on_line.get(experiment.index).copied(),
+            _ => None,
+        };
+        match at {
+            Some(at) => self.cause(text, at),
+            None => {
+                let step = on_line.first().map(|at| model.executions[*at].step);
+                let step = step.or(parts.first().copied()).unwrap_or(0);
+                Cause { text: format!("{text} ({file}:{line})."), step, line: None }
+            }
+        }
+    }
+}
