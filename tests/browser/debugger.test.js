@@ -249,6 +249,7 @@ for (const engine of Object.keys(ENGINES)) {
     await page.frameLocator('#viewer iframe').locator('#verdict.broken').waitFor();
     await activate(page, '#viewer button', 'Debug the failure');
     await submit(page, 'Add a print', 'body["type"].upper()');
+    await assertText(page, '.answer-trail .cause code', /upper\(\) = .ECHO/);
     await assertText(page, '.line-pane', 'ECHO');
 
     await replaceSelectedLine(page, 'text = body["node_id"]');
@@ -363,6 +364,8 @@ test('squall view answers questions, and its export keeps the story', async (t) 
   await press(page, 'Shift+ArrowRight');
   await assertText(page, '.step-row:focus', step);
 
+  await page.reload();
+  await assertText(page, '.line-pane h3', opening);
   assert.ok(await page.isHidden('#verdict'));
   await activate(page, '.debugger button', 'Other panels');
   assert.ok(await page.isVisible('#verdict.broken'));

@@ -3,7 +3,7 @@
 import { Debugger, Listing, ServerDebugger, answerFromSaved, drawDiagram } from './debugger.js';
 import { hasServerCode } from './diagram.js';
 import { $, html } from './dom.js';
-import { page } from './moment.js';
+import { nameMoment, page } from './moment.js';
 import { isEmbedded, mayAct, post } from './source.js';
 
 export const isDebugging = () => !$('#viewer').hidden;
@@ -56,10 +56,13 @@ function attachView(view, toPanels) {
   toPanels.onclick = () => {
     $('#viewer').hidden = true;
     $('#debug').focus();
+    nameMoment(true);
   };
   $('#debug').onclick = () => {
     page.playing = false;
     $('#viewer').hidden = false;
+    // With a moment in its address, the page would open the panels after a reload.
+    nameMoment(false);
     view.open();
   };
   $('#debug').hidden = false;

@@ -143,10 +143,15 @@ export function go(t, playing = false) {
     page.span = length * 1.35;
   }
   show();
+  nameMoment(!playing);
+}
+
+/** Puts the moment into the address, or removes an earlier one. @param {boolean} isNamed */
+export function nameMoment(isNamed) {
   clearTimeout(naming);
   // An address that is not true any more would lead into the past.
   if (location.hash) history.replaceState(null, '', '#');
-  if (!playing) naming = setTimeout(() => history.replaceState(null, '', addressOf()), 300);
+  if (isNamed) naming = setTimeout(() => history.replaceState(null, '', addressOf()), 300);
 }
 
 /** Plays on to a moment of the run, as fast as the clock. @param {number} clock µs */

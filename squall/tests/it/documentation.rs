@@ -74,7 +74,7 @@ fn every_finding_code_is_explained() {
         collect_finding_codes(&repo_path(dir), &mut codes);
     }
     assert!(codes.len() >= 20, "{codes:?}");
-    shell.run("doc not-converged").assert_stdout_contains("is missing an element");
+    shell.run("doc not-converged").assert_stdout_contains("still return different results");
     for code in codes {
         shell.run(&format!("doc {code}")).assert_stdout_contains(&format!("## {code}: "));
     }

@@ -87,7 +87,7 @@ classes! {
         "An element that was acknowledged or read is missing from every later read.",
         "check how a node stores and replicates an element before acknowledging it";
     NOT_CONVERGED: "not-converged", 4,
-        "At the end of the run, a node is missing an element that other nodes have.",
+        "At the end of the run, the nodes still return different results.",
         "check whether undelivered messages are retried";
     DUPLICATED: "duplicated", 3,
         "A read contains an element more than once.",

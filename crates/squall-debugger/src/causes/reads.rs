@@ -67,8 +67,14 @@ impl Model {
         for &callee in &callees[callees.len().saturating_sub(RESULTS_MAX)..] {
             let slot = Slot { object: callee, key: Datum::Result };
             let Some(write) = self.heap.last_write(&slot, execution.time.end) else { continue };
-            if self.is_explicit_result(write) {
-                let name = self.format_key(&slot);
+            let name = self.format_key(&slot);
+
+            // A callback, such as a filter's, returns the same result many times.
+            let result = self.heap.writes[write].value.as_ref();
+            let is_repeated = |read: &Access| {
+                read.name == name && self.heap.value(read.slot(), read.time) == result
+            };
+            if self.is_explicit_result(write) && !reads.iter().any(is_repeated) {
                 reads.push(Access { name, trail: vec![slot], time: write + 1 });
             }
         }

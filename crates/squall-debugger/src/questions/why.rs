@@ -17,6 +17,7 @@ pub(super) const SENTENCE_VALUE_CHARS: usize = 40;
 /// Maximum numbers of a collection's changes that are listed, and of its parts that are searched.
 const CHANGES_MAX: usize = 8;
 const PARTS_MAX: usize = 5_000;
+const NAMED_CHANGES_MAX: usize = 2;
 /// A longer chain ends early, and the reader can continue from its last line.
 const CAUSES_MAX: usize = 200;
 
@@ -139,10 +140,14 @@ impl Debugger {
             .map(|write| heap.writes[write].change)
             .collect();
 
+        // If not all fit, those that the failure is about must not be left out.
+        let named = self.story.clues.rank_entries(&self.model, object, time).into_iter();
+        let named = named.filter(|id| self.story.clues.mentions(&self.model, *id, time));
+        let named = named.take(if changes.len() > CHANGES_MAX { NAMED_CHANGES_MAX } else { 0 });
+        let ordered = named.map(|id| heap.writes[id].change).chain(changes.iter().rev().copied());
+
         let mut authors = SortedSet::new();
-        for &id in
-            changes.iter().rev().filter(|write| heap.writes[**write].kind == WriteKind::Assignment)
-        {
+        for id in ordered.filter(|write| heap.writes[*write].kind == WriteKind::Assignment) {
             if !heap.writes[id].author.is_some_and(|author| authors.insert(author)) {
                 continue;
             } else if authors.len() <= CHANGES_MAX {

@@ -89,6 +89,7 @@ impl Debugger {
         causes.extend(
             offers.iter().rev().take(MESSAGES_MAX).map(|step| self.describe_arrival(*step)),
         );
+        causes.extend(self.find_other_entry(slot, *time, &offers));
         causes.extend(self.describe_omissions(&first));
         let at = |cause: &Cause| cause.line.as_ref().map(|line| line.at);
         let last = model.heap.last_write(slot, *time).and_then(|write| self.describe_write(write));
@@ -111,6 +112,30 @@ impl Debugger {
             heap.is_change(**id) && (heap.old_value(**id) == Some(wanted) || is_removed_key)
         })?;
         Some(self.cause("replaced that value", heap.writes[id].author?))
+    }
+
+    /// Returns the statement that added another entry to a collection in a step that was offered
+    /// the wanted value, or else most recently, if the slot is an entry that has never existed.
+    fn find_other_entry(
+        &self,
+        slot: &Slot,
+        time: WriteId,
+        offers: &SortedSet<StepId>,
+    ) -> Option<Cause> {
+        let (model, heap) = (&self.model, &self.model.heap);
+        let is_new_entry = heap.history(slot, time).is_empty() && !model.is_named(slot.object);
+        let object = heap.value(slot, time).and_then(Datum::as_object);
+        let writes = heap.writes_to(object.or(is_new_entry.then_some(slot.object))?, time);
+
+        let mut additions = writes
+            .iter()
+            .rev()
+            .copied()
+            .filter(|id| model.is_state_change(*id) && heap.old_value(*id).is_none());
+        let is_offered = |id: &WriteId| offers.contains(&model.handling(heap.writes[*id].step));
+        let id =
+            additions.clone().find(is_offered).or(additions.next().filter(|_| is_new_entry))?;
+        Some(self.cause("added another entry", heap.writes[id].author?))
     }
 
     /// Returns the node's latest inputs and lost messages that carry the wanted value, or else the
@@ -169,11 +194,15 @@ impl Debugger {
         };
 
         let name = model.name(slot, *time);
+        let verb = match model.heap.history(slot, *time) {
+            [] => "was never set, but could be",
+            _ => "is set",
+        };
         match &lines.iter().map(place).collect::<Vec<_>>()[..] {
             [] => format!("No line assigns {name} by name."),
-            [line] => format!("{name} is set at line {line}."),
+            [line] => format!("{name} {verb} at line {line}."),
             [lines @ .., last] => {
-                format!("{name} is set at lines {} and {last}.", lines.join(", "))
+                format!("{name} {verb} at lines {} and {last}.", lines.join(", "))
             }
         }
     }

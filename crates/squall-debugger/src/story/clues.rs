@@ -17,8 +17,8 @@ const PARTS_MAX: usize = 16;
 pub(super) const HEADER_FIELDS: [&str; 3] = ["type", "msg_id", "in_reply_to"];
 
 /// The values that a failure mentions, and those of its requests.
-#[derive(Default)]
-pub(super) struct Clues(SortedSet<String>);
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Clues(SortedSet<String>);
 
 impl Clues {
     pub(super) fn add_text(&mut self, text: &str) {
@@ -84,7 +84,7 @@ impl Clues {
 
     /// Returns the writes of a collection's entries: first those with a clue that few others have,
     /// and then the latest.
-    pub(super) fn rank_entries(
+    pub(crate) fn rank_entries(
         &self,
         model: &Model,
         object: ObjectId,
@@ -120,7 +120,7 @@ impl Clues {
     }
 
     /// Returns whether the failure mentions an entry's key or value.
-    pub(super) fn mentions(&self, model: &Model, entry: WriteId, time: WriteId) -> bool {
+    pub(crate) fn mentions(&self, model: &Model, entry: WriteId, time: WriteId) -> bool {
         !self.in_entry(model, entry, time).is_empty()
     }
 

@@ -16,6 +16,7 @@ mod weights;
 
 use squall_collections::{SortedMap, SortedSet, sort};
 
+use self::clues::Clues;
 use self::evidence::Evidence;
 use self::lines::Selection;
 use self::slice::Slice;
@@ -44,6 +45,7 @@ pub(crate) struct Story {
     pub(crate) forgotten: Vec<Slot>,
     /// The functions that a learner has written but nothing calls, by source and index.
     pub(crate) unused: Vec<(usize, usize)>,
+    pub(crate) clues: Clues,
 }
 
 impl Story {
@@ -66,6 +68,7 @@ impl Story {
             wrong: evidence.wrong_sends(model).flat_map(|send| wrong_fields(model, send)).collect(),
             exception: evidence.exception,
             unused: Vec::new(),
+            clues: evidence.clues.clone(),
             forgotten: slice.forgotten.iter().map(|(_, slot)| slot.clone()).collect(),
         };
 

@@ -121,6 +121,7 @@ export class AnswerTrail {
         : element("span", {}, element("b", {}, line.node), ` ${text}`),
       element("small", {}, `${formatPlace(line)} at ${formatSeconds(line.t)}`),
       hasCode && element("code", {}, line.code),
+      ask === "print" && element("code", {}, line.prints.join("; ")),
     );
     return element("li", {}, row, ask !== "print" && renderEffects(line, this.#actions));
   }
