@@ -45,8 +45,8 @@ fn experiment(language: &Language, statements: &[&str]) -> (Shell, Vec<String>) 
     assert_eq!(shell.read(name), source);
     let answer: Value = serde_json::from_str(&answer).unwrap();
     let texts = answer["causes"].as_array().unwrap().iter().map(|it| it["text"].as_str().unwrap());
-    let texts = texts.map(|text| text.replace(|it: char| it.is_ascii_digit(), "#")).collect();
-    (shell, texts)
+    let without_numbers = |text: &str| text.replace(|it: char| it.is_ascii_digit(), "#");
+    (shell, texts.map(|text| without_numbers(text).replace("line ##", "line #")).collect())
 }
 
 fn assert_passes_if(language: &Language, statements: &[&str], change: &str) {
@@ -61,14 +61,14 @@ fn each_kind_of_change_repairs_its_kind_of_mistake(language: &Language) {
         (&["if stored == 0: stored = value"][..], "n# takes `stored == #` as true at #.### s"),
         (
             &["if value > stored + 1: stored = value", "if stored == 0: stored = value"],
-            "line ## has `value >= stored + #` instead of `value > stored + #`",
+            "line # has `value >= stored + #` instead of `value > stored + #`",
         ),
         (
             &["stored = min(stored, value)"],
-            &format!("line ## has `{math}max` instead of `{math}min`"),
+            &format!("line # has `{math}max` instead of `{math}min`"),
         ),
-        (&["stored = pending", "pending = value"], "the statement on line ## runs before line ##"),
-        (&["stored = value", "stored += 5"], "n# skips line ## at #.### s"),
+        (&["stored = pending", "pending = value"], "the statement on line # runs before line #"),
+        (&["stored = value", "stored += 5"], "n# skips line # at #.### s"),
     ] {
         assert_passes_if(language, statements, change);
     }

@@ -51,17 +51,21 @@ impl Debugger {
     }
 
     /// Continues the chain of a missing value with the reasons why it was never stored, if the
-    /// chain ends at a lookup that has found nothing.
+    /// chain has a lookup that has found nothing.
     pub(super) fn add_absence(&self, links: &[Link], answer: &mut Answer) {
         let model = &self.model;
         let site = |link: &Link| match link {
             Link::Send(send) => model.send_site(*send),
             _ => model.statement_of_link(link),
         };
-        let Some(lookup) = links.iter().rev().find_map(site) else { return };
-        let mut absent = model.reads(lookup);
-        absent.retain(|read| model.heap.value(read.slot(), read.time).is_none());
-        let [read] = &absent[..] else { return };
+        let find_absent = |at| {
+            let mut reads = model.reads(at);
+            reads.retain(|read| model.heap.value(read.slot(), read.time).is_none());
+            reads.pop().filter(|_| reads.is_empty()).map(|read| (at, read))
+        };
+        let Some((lookup, read)) = links.iter().rev().filter_map(site).find_map(find_absent) else {
+            return;
+        };
 
         let handle = Handle::new(read.name.clone(), read.slot().clone(), read.time, read.time);
         let reasons = self.why_not(&handle, None);

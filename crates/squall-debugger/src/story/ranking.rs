@@ -116,6 +116,7 @@ impl<'a> Ranker<'a> {
             (has_starter && !is_own && !is_carrier, weights::GIVEN_LINE),
             (is_own, -weights::OWN_LINE),
             (is_carrier, -weights::CARRIER),
+            (slice.model.is_vain_store(at), -weights::VAIN_STORE),
             (self.lost_sends.contains(&at), -weights::LOST),
         ];
         let applied = adjustments.into_iter().filter(|(applies, _)| *applies);

@@ -128,10 +128,14 @@ impl<'a> Slice<'a> {
         slice.add_lost_record(&evidence.steps);
         let forward = slice.search();
 
-        slice.statements = backward;
+        // A statement that links a cause with the wrong reply is in both searches.
+        slice.statements.clone_from(&backward);
         for (at, distance) in forward {
             let known = slice.statements.entry(at).or_insert(distance);
-            *known = distance.min(*known);
+            if backward.contains_key(&at) {
+                let gap = (*known - distance).abs();
+                *known = distance.min(*known) - (weights::BOTH_WAYS - gap / 2).max(0);
+            }
         }
         slice
     }

@@ -64,6 +64,10 @@ pub(super) const CARRIER: Cost = 20;
 pub(super) const CENTRAL: Cost = 10;
 /// A statement whose message was lost.
 pub(super) const LOST: Cost = 20;
+/// A store that has kept the old value, as `setdefault` may.
+pub(super) const VAIN_STORE: Cost = 15;
+/// A statement that both searches reach, less half the difference between its two distances.
+pub(super) const BOTH_WAYS: Cost = 10;
 
 // Surcharges.
 
@@ -84,7 +88,7 @@ pub(super) const CONTRASTED: Cost = 10;
 
 /// Up to this length, the story takes lines that cost at most [`USUAL_MAX`].
 pub(super) const USUAL_ROWS: Cost = 30;
-pub(super) const USUAL_MAX: Cost = 55;
+pub(super) const USUAL_MAX: Cost = 50;
 /// Up to this length, it takes those that cost at most [`IMPORTANT_MAX`]. More lines would show the
 /// faulty one no more often than chance, unless they are a learner's own.
 pub(super) const ROWS_MAX: Cost = 36;

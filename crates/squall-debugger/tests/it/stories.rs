@@ -126,7 +126,8 @@ fn a_servers_value_is_followed_through_its_journal() {
 #[test]
 fn a_request_between_servers_is_a_step() {
     let Told { story, answers } = tell("server-replica", &why("response.value"));
-    assert!(story.contains("n1 → n2  PUT /copy/0 value=5\n    server.js:12 "));
+    let (_, copy) = story.split_once("n1 → n2  PUT /copy/0 value=5\n").unwrap();
+    assert!(copy.lines().take_while(|row| row.starts_with(' ')).any(|row| row.contains("js:12 ")));
     assert!(answers.contains("received PUT /key/0 value=2") && !answers.contains("unknown"));
 
     // The final read has a request for each key, but the failure is about one.

@@ -21,6 +21,7 @@ fn read_lines(shell: &Shell, name: &str) -> Vec<Value> {
 /// Asserts that each call of `command` has the client that caused it. Returns those calls.
 fn assert_attributed(shell: &Shell, command: &str) -> Vec<Value> {
     let (calls, clients) = list_calls(shell, command);
+    assert!(calls.len() > clients.len(), "{calls:#?}");
     for call in &calls {
         assert_eq!(call["sender"]["client"], clients[call["text"].as_str().unwrap()], "{call}");
     }
@@ -52,7 +53,7 @@ http.run = {{ ask = "POST /{{number}}", 200 = {{}} }}
     // The requests that test a node's recovery are not in the trace.
     let mut calls = read_lines(shell, "node-logs/activity.jsonl");
     calls.retain(|line| line["text"].as_str().is_some_and(|text| clients.contains_key(text)));
-    assert!(clients.len() > 20 && calls.len() > clients.len(), "{calls:#?}");
+    assert!(clients.len() > 20 && calls.len() > 20, "{calls:#?}");
     (calls, clients)
 }
 
@@ -106,6 +107,8 @@ fn a_node_job_never_gets_the_request_that_works_off_its_queue() {
     fs::write(shell.path("queue.js"), include_str!("attribution/queue.js")).unwrap();
     let (calls, clients) = list_calls(&shell, "node queue.js");
 
+    // The first job is that of the request which has started the work.
+    assert!(!calls[0]["sender"].is_null(), "{}", calls[0]);
     for call in calls.iter().filter(|call| !call["sender"].is_null()) {
         assert_eq!(call["sender"]["client"], clients[call["text"].as_str().unwrap()], "{call}");
     }

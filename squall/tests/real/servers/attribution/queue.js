@@ -11,7 +11,7 @@ function call(path) {
     const link = net.connect(8000, process.argv[2], () => {
       link.write(`GET ${path} HTTP/1.1\r\nConnection: close\r\n\r\n`);
     });
-    link.once("data", resolve);
+    link.once("data", (reply) => resolve(reply.toString()));
   });
 }
 
