@@ -1,6 +1,6 @@
 """Writes out a program of benches/bugs with one bug and no switches (see README.md).
 
-A switch is a test of the program's argument. Each one becomes a constant, which is then folded away.
+A switch is a test of the program's argument. Each becomes a constant, which is then folded away.
 The programs are formatted, so indentation gives their structure in all three languages, and the
 lines without a switch keep their text. A switch in an unsupported position is an error.
 """

@@ -54,9 +54,6 @@ pub use run::power::{DataLoss, ProgramDisk, set_disk_factory};
 pub use run::programs::{ProcessEnvironment, build_with_input_logs, process_spec};
 #[doc(hidden)]
 pub use run::recorded::{ListenerFactory, recorded_process_spec, run_recorded, source_root};
-#[cfg(unix)]
-#[doc(hidden)]
-pub use run::rewritten::{RewrittenPlan, RewrittenRun, TurnLog};
 pub use run::sandbox::set_guard_factory;
 #[doc(hidden)]
 pub use run::sync_log;
@@ -78,6 +75,9 @@ pub use search::minimize::{
 };
 pub use search::needed_messages::without_messages;
 pub use search::pool::{Job, WorkerPool};
+#[cfg(unix)]
+#[doc(hidden)]
+pub use search::rewritten::{RewrittenPlan, RewrittenRun, TurnLog};
 pub use search::sweep::{SeedResult, Summary, TWICE_EVERY, sweep, sweep_plans, sweep_plans_twice};
 pub use search::{command as command_hunt, hunt, servers as server_hunt};
 pub use squall_node::mix;

@@ -40,7 +40,7 @@ fn a_library_in_another_language_is_not_used() {
     let shell = Shell::new();
     start(&shell, "key-value-server --lang go");
     start(&shell, "rpc-library --lang python");
-    assert!(start(&shell, "database-replication").contains("you get the sample's: rpc/"));
+    assert!(start(&shell, "database-replication").contains("which you need not use: rpc/"));
     assert!(!shell.read("my-kv/rpc/frames.go").contains(concat!("TO", "DO")));
 }
 

@@ -33,7 +33,8 @@ const REPLICAS: &str = r#"
 rows, SPARE = {}, {"number": 900, "value": None, "remark": "stands for a key without a write"}
 def handle(message, body):
     if body["type"] == "write":
-        send("n1", type="copy", key=body["key"], row={"number": body["value"], "value": body["value"]})
+        row = {"number": body["value"], "value": body["value"]}
+        send("n1", type="copy", key=body["key"], row=row)
         reply(message)
     elif body["type"] == "read":
         reply(message, value=rows.get(body["key"], SPARE)["value"])
@@ -143,7 +144,8 @@ def handle(message, body):
         reply(message)"#,
     );
     let mut plan = two_writes_and_a_read(&shell);
-    plan["edits"] = json!([{ "delay": { "from": "n0", "to": "n1", "name": "copy", "k": 0, "by_us": 450_000 } }]);
+    let delay = json!({ "from": "n0", "to": "n1", "name": "copy", "k": 0, "by_us": 450_000 });
+    plan["edits"] = json!([{ "delay": delay }]);
     plan["events"] = json!([{
         "id": 1, "do": "kill", "at_us": 500_000, "for_us": 10_000, "kind": "one", "nodes": ["n1"],
         "power": false,

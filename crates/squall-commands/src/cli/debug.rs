@@ -7,14 +7,11 @@ Examples:
   squall debug                                 the steps that led to the failure
   squall debug --step 4                        the lines that ran in one of them
   squall debug --step 4 --why me.role          where a value came from
-  squall debug --step 4 --why-not me.term=3    what kept it from changing
-  squall debug --experiments                   changes that make the run pass
   squall debug --print node.py:73 'len(log)'   add a print to the same run";
 
 #[derive(Debug, Args)]
 pub struct DebugArgs {
-    /// Failed run: its directory, latest, or a negative index [default: the last run, or the rule
-    /// that a lesson's check has just found broken].
+    /// Failed run: a directory, latest (the default), or a negative index.
     #[arg(allow_negative_numbers = true)]
     pub(crate) run: Option<String>,
     /// Step to examine: its number in the story, or @ID.
@@ -54,7 +51,7 @@ pub struct DebugArgs {
     /// List the times that a line ran, or show why it never did.
     #[arg(long, value_name = "FILE:LINE", group = "question", help_heading = "Questions")]
     pub(crate) when: Option<String>,
-    /// Replay the run with one line changed at a time, and show changes that make it pass.
+    /// Show changes of one line that make the run pass.
     #[arg(long, group = "question", help_heading = "Questions")]
     pub(crate) experiments: bool,
     /// Replay the run, and print an expression whenever a line runs.

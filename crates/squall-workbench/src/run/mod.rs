@@ -12,8 +12,6 @@ pub(crate) mod overload;
 pub(crate) mod power;
 pub(crate) mod programs;
 pub(crate) mod recorded;
-#[cfg(unix)]
-pub(crate) mod rewritten;
 pub(crate) mod runner;
 pub(crate) mod sandbox;
 pub mod services;

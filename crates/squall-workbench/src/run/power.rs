@@ -102,7 +102,7 @@ pub(super) fn report_syncs(spec: &mut ProcessSpec, plan: &Plan) -> Result<(), Ru
 }
 
 /// Adds a disk to a program's host, if the plan asks for that.
-pub(super) fn add_disk(
+pub(crate) fn add_disk(
     inner: Box<dyn Host>,
     plan: &Plan,
     actor: ActorId,

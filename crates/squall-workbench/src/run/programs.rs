@@ -198,7 +198,7 @@ pub fn process_spec(plan: &Plan, node: &str, data: &Path) -> Result<Option<Proce
     process_spec_with_env(plan, node, data, &[])
 }
 
-pub(super) fn process_spec_with_env(
+pub(crate) fn process_spec_with_env(
     plan: &Plan,
     name: &str,
     data: &Path,

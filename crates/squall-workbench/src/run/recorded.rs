@@ -87,12 +87,12 @@ pub fn source_root(plan: &Plan) -> PathBuf {
 }
 
 /// Shows a program's turns to a listener, and hides the recorder's messages from the World.
-pub(super) struct RecordedHost {
-    pub(super) inner: Box<dyn Host>,
-    pub(super) node: String,
-    pub(super) data: PathBuf,
-    pub(super) listen: ListenerFactory,
-    pub(super) listener: Option<Box<dyn TurnListener>>,
+pub(crate) struct RecordedHost {
+    pub(crate) inner: Box<dyn Host>,
+    pub(crate) node: String,
+    pub(crate) data: PathBuf,
+    pub(crate) listen: ListenerFactory,
+    pub(crate) listener: Option<Box<dyn TurnListener>>,
 }
 
 impl RecordedHost {

@@ -5,6 +5,8 @@ pub mod hunt;
 pub(crate) mod minimize;
 pub(crate) mod needed_messages;
 pub(crate) mod pool;
+#[cfg(unix)]
+pub(crate) mod rewritten;
 pub mod servers;
 pub(crate) mod sweep;
 

@@ -290,13 +290,32 @@ mod tests {
 
     #[test]
     fn the_same_function_has_the_same_sites_in_each_language() {
-        let python = "start()\ndef vote(term):\n    old = state.term\n    if term > old and ok:\n        \
-                      state.term = max(term, 1)\n        save()\n    print(old)\n";
-        let typescript = "start()\nfunction vote(term: number) {\n  const old = state.term\n  if (term > old \
-                          && ok) {\n    state.term = Math.max(term, 1)\n    save()\n  }\n  \
-                          console.log(old)\n}\n";
-        let go = "package main\nfunc vote(term int) {\n\told := state.term\n\tif term > old && ok {\n\t\t\
-                  state.term = max(term, 1)\n\t\tsave()\n\t}\n\tlog.Println(old)\n}\n";
+        let python = "start()
+def vote(term):
+    old = state.term
+    if term > old and ok:
+        state.term = max(term, 1)
+        save()
+    print(old)";
+        let typescript = "start()
+function vote(term: number) {
+  const old = state.term
+  if (term > old && ok) {
+    state.term = Math.max(term, 1)
+    save()
+  }
+  console.log(old)
+}";
+        let go = "package main
+func vote(term int) {
+    old := state.term
+    if term > old && ok {
+        state.term = max(term, 1)
+        save()
+    }
+    log.Println(old)
+}
+";
 
         for (language, source, and, min) in [
             (Language::Python, python, "and", "min"),

@@ -14,14 +14,14 @@ use std::{env, fs};
 
 use squall_world::{Bounds, Guard, Plan, ProcessPool, TurnListener};
 
-use super::builder::WorldBuilder;
-use super::power::add_disk;
-use super::programs::process_spec_with_env;
-use super::recorded::{ListenerFactory, RecordedHost, source_root};
-use super::sandbox::{self, TempDir};
-use super::shim;
+use super::hunt::outcomes_by_function;
 use crate::plan::RunError;
-use crate::search::hunt::outcomes_by_function;
+use crate::run::builder::WorldBuilder;
+use crate::run::power::add_disk;
+use crate::run::programs::process_spec_with_env;
+use crate::run::recorded::{ListenerFactory, RecordedHost, source_root};
+use crate::run::sandbox::{self, TempDir};
+use crate::run::shim;
 use crate::verdict::check::{CheckedRun, check_run_without_minimizing};
 
 const SETTING_VARIABLE: &str = "SQUALL_EXPERIMENT";
