@@ -132,7 +132,7 @@ impl WorldBuilder {
     }
 
     /// Returns the identity of the next host, which runs the node at index `at`.
-    pub(super) fn next_host_identity(&mut self, at: usize) -> HostIdentity {
+    pub(crate) fn next_host_identity(&mut self, at: usize) -> HostIdentity {
         let Self { world, plan, .. } = self;
         let actor = ActorId(u32::try_from(at).expect("fewer than 2^32 actors"));
         let name = plan.nodes[Twins::from_plan(plan).identity(actor).index()].as_str().into();
