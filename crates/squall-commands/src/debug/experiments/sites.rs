@@ -13,7 +13,7 @@ const ORDERINGS: [&str; 4] = ["<", "<=", ">", ">="];
 /// More deeply nested code has no sites, which bounds the recursion.
 const DEPTH_MAX: usize = 100;
 /// A longer expression is abbreviated in a description.
-const EXPRESSION_CHARS_MAX: usize = 60;
+const EXPRESSION_CHARS_MAX: usize = 120;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Site {
