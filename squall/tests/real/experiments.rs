@@ -61,13 +61,16 @@ fn each_kind_of_change_repairs_its_kind_of_mistake(language: &Language) {
         (&["if stored == 0: stored = value"][..], "n# takes `stored == #` as true at #.### s"),
         (
             &["if value > stored + 1: stored = value", "if stored == 0: stored = value"],
-            "line # has `value >= stored + #` instead of `value > stored + #`",
+            "all nodes use `value >= stored + #` instead of `value > stored + #`",
         ),
         (
             &["stored = min(stored, value)"],
-            &format!("line # has `{math}max` instead of `{math}min`"),
+            &format!("all nodes always take the other operand of `{math}min`"),
         ),
-        (&["stored = pending", "pending = value"], "the statement on line # runs before line #"),
+        (
+            &["stored = pending", "pending = value"],
+            "all nodes run `pending = value` (line #) before this statement",
+        ),
         (&["stored = value", "stored += 5"], "n# skips line # at #.### s"),
     ] {
         assert_passes_if(language, statements, change);
@@ -81,7 +84,7 @@ fn a_change_that_only_silences_the_node_is_not_shown() {
 
     fs::write(shell.path("node.py"), shell.read("node.py").replace("= 7", "= 8")).unwrap();
     let refused = run(&shell, "debug --experiments");
-    assert!(refused.assert_code(64).stderr.contains("if you have edited the code"), "{refused:?}");
+    assert!(refused.assert_code(65).stderr.contains("node.py has changed"), "{refused:?}");
 }
 
 #[test]
@@ -108,4 +111,35 @@ node.on('read')(lambda msg: node.reply(msg, {'type': 'read_ok', 'value': total})
         experiments.contains("passes if n0 takes `msg['delta'] != 3` as true"),
         "{experiments}"
     );
+}
+
+#[test]
+fn a_run_that_ends_at_its_violation_can_pass() {
+    let (shell, _) = experiment(&crate::languages::PYTHON, &["stored = value", "stored += 5"]);
+    let mut plan: Value = serde_json::from_str(&shell.read("plan.json")).unwrap();
+    plan["knobs"]["safety_only"] = true.into();
+    replay_failure(&shell, &plan);
+
+    run(&shell, "debug --experiments").assert_code(0).assert_stdout_contains("n0 skips line");
+}
+
+#[test]
+#[ignore = "needs Go"]
+fn a_named_boolean_type_still_compiles() {
+    let flag = ["type flag bool", "var isNew flag = value > stored", "_ = isNew || value == 0"];
+    let statements = [&flag[..], &["stored = value", "stored += 5"]].concat();
+    assert_passes_if(&crate::languages::GO, &statements, "n# skips line # at #.### s");
+}
+
+#[test]
+fn a_fix_in_a_package_is_no_sign_of_nondeterminism() {
+    let (shell, _) = experiment(&crate::languages::PYTHON, &["stored = 7"]);
+    fs::create_dir(shell.path("parts")).unwrap();
+    fs::write(shell.path("parts/offset.py"), "OFFSET = 7").unwrap();
+    let import = "from parts.offset import OFFSET; stored = value + OFFSET";
+    fs::write(shell.path("node.py"), shell.read("node.py").replace("stored = 7", import)).unwrap();
+    run(&shell, "replay plan.json").assert_code(1);
+
+    fs::write(shell.path("parts/offset.py"), "OFFSET = 0 # fixed").unwrap();
+    run(&shell, "replay latest").assert_code(0);
 }

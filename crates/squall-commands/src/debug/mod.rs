@@ -11,7 +11,7 @@ mod starter;
 use std::path::Path;
 
 use squall_debugger::{Debugger, Query, RecordingError, Selection};
-use squall_terminal::exit::Failure;
+use squall_terminal::exit::{Failure, INTERRUPTED};
 use squall_terminal::out::{
     Painter, escape_for_display, print_stderr, print_stdout, print_verbatim, shell_quote,
     write_paragraph,
@@ -62,7 +62,10 @@ pub fn run(args: &DebugArgs, record_rule: RuleRecorder) -> Result<u8, Failure> {
     let (text, mut json) = match &query {
         Some(query) => (session.debugger.query(query, &selection, &session.record))
             .map_err(|error| Failure::usage(escape_for_display(&error.to_string())))?,
-        None => session.experiment_with_status()?,
+        None => match session.experiment_with_status() {
+            Err(_) if stop::is_requested() => return Ok(INTERRUPTED),
+            result => result?,
+        },
     };
 
     if args.json {

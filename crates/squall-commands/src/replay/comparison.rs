@@ -97,8 +97,7 @@ impl ReplayComparison {
     }
 }
 
-/// Returns whether the node program, or a sibling source file that it mentions, was modified after
-/// the run.
+/// Returns whether the node program, or a source file that it uses, was modified after the run.
 fn is_program_modified(plan: &Plan, dir: Option<&Path>) -> bool {
     let written = |path: &Path| fs::metadata(path).and_then(|file| file.modified()).ok();
     let ended = dir.and_then(|dir| written(&dir.join("results.json")));
@@ -108,16 +107,39 @@ fn is_program_modified(plan: &Plan, dir: Option<&Path>) -> bool {
     if shim::is_go_source(program) {
         return shims::has_newer_go_file(program, ended);
     }
-    let own = program.parent().filter(|parent| !parent.as_os_str().is_empty());
-    let files = fs::read_dir(own.unwrap_or(Path::new("."))).into_iter().flatten().flatten();
-    let text = fs::read_to_string(program).unwrap_or_default();
-    let is_part = |path: &PathBuf| {
-        let name = path.file_stem().unwrap_or_default().to_string_lossy();
-        path.extension().is_some_and(|it| program.extension() == Some(it)) && text.contains(&*name)
-    };
-    let beside = files.map(|entry| entry.path()).filter(is_part);
-    let mut sources = beside.chain([program.to_owned()]);
-    sources.any(|path| written(&path).is_some_and(|written| written > ended))
+    list_sources(program).iter().any(|path| written(path).is_some_and(|written| written > ended))
+}
+
+/// Returns a script, and the files of its language that it may import: those in and below its
+/// directory whose names it mentions, or that those files mention.
+fn list_sources(script: &Path) -> Vec<PathBuf> {
+    const SOURCES_MAX: usize = 1_000;
+    let directory_of = |file: &Path| Path::new(".").join(file.parent().unwrap_or(file));
+
+    let (mut sources, mut next) = (vec![script.to_owned()], 0);
+    while let Some(source) = sources.get(next).filter(|_| next < SOURCES_MAX) {
+        let text = fs::read_to_string(source).unwrap_or_default();
+        let mut directories = vec![directory_of(script), directory_of(source)];
+        directories.dedup();
+        while let Some(directory) = directories.pop() {
+            for entry in fs::read_dir(directory).into_iter().flatten().flatten() {
+                let path = entry.path();
+                if !text.contains(&*path.file_stem().unwrap_or_default().to_string_lossy()) {
+                    continue;
+                }
+                let is_source = path.extension().is_some_and(|it| script.extension() == Some(it));
+                if entry.file_type().is_ok_and(|it| it.is_dir()) {
+                    directories.push(path);
+                } else if let Some(path) = path.canonicalize().ok().filter(|_| is_source)
+                    && !sources.contains(&path)
+                {
+                    sources.push(path);
+                }
+            }
+        }
+        next += 1;
+    }
+    sources
 }
 
 pub(super) fn compare_runs(

@@ -91,9 +91,9 @@ impl Source {
 
     /// Returns whether two files are equal, apart from the lines that have a mask in either. Which
     /// secrets are known, and their numbers, depend on the process that has made a recording.
-    pub(crate) fn has_same_code(&self, other: &Self) -> bool {
-        let mut pairs = self.text.lines().zip(other.text.lines());
-        self.text.lines().count() == other.text.lines().count()
+    pub(crate) fn has_same_code(&self, other: &str) -> bool {
+        let mut pairs = self.text.lines().zip(other.lines());
+        self.text.lines().count() == other.lines().count()
             && pairs
                 .all(|(own, others)| own == others || own.contains(MASK) || others.contains(MASK))
     }

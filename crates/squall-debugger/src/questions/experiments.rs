@@ -43,6 +43,12 @@ impl Debugger {
         self.model.sources.iter().map(|source| source.path.as_str())
     }
 
+    /// Returns whether a file had this text in the recorded run.
+    #[must_use]
+    pub fn has_recorded(&self, path: &str, text: &str) -> bool {
+        self.model.sources.iter().any(|source| source.path == path && source.has_same_code(text))
+    }
+
     /// Returns the time in µs at which the recording ends.
     #[must_use]
     pub fn end_us(&self) -> u64 {
@@ -52,10 +58,10 @@ impl Debugger {
     pub(crate) fn describe_experiments(&self, experiments: &Experiments) -> Answer {
         let tried = pluralize(experiments.tried, "replay");
         let title = match experiments.passing.len() {
-            0 => format!("Experiments: {tried} with one change each. None has passed."),
+            0 => format!("Experiments: {tried} with one change each. None passed."),
             _ => format!(
                 "Experiments: {tried} with one change each. A change that makes this run pass \
-                 need not be at the bug."
+                 may not be the fix."
             ),
         };
         let causes = experiments.passing.iter().map(|it| self.describe_experiment(it)).collect();
@@ -81,10 +87,19 @@ impl Debugger {
         });
         let mut on_line: Vec<ExecutionId> = on_line.collect();
         let outermost = on_line.iter().map(|at| model.executions[*at].statement).min();
+
+        // A recording has no columns to tell the statements of one line apart.
+        let is_sibling = |at: &ExecutionId| {
+            let (own, first) = (model.statement_of(*at), outermost.map(|id| model.statement(id)));
+            Some(model.executions[*at].statement) != outermost
+                && first.is_some_and(|it| (it.function, it.parent) == (own.function, own.parent))
+        };
+        let is_ambiguous = on_line.iter().any(is_sibling);
         on_line.retain(|at| Some(model.executions[*at].statement) == outermost);
 
         // Another iteration of a loop would show the wrong values.
         let at = match on_line[..] {
+            _ if is_ambiguous => None,
             [only] => Some(only),
             _ if on_line.len() == experiment.count => on_line.get(experiment.index).copied(),
             _ => None,

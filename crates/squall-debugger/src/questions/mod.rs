@@ -234,7 +234,7 @@ impl Debugger {
         // Both recordings end at the failure, but a limited one may begin at another step.
         let mut pairs = self.model.executions.iter().rev().zip(replayed.executions.iter().rev());
         let mut sources = self.model.sources.iter().zip(&replayed.sources);
-        if sources.any(|(a, b)| !a.has_same_code(b))
+        if sources.any(|(a, b)| !a.has_same_code(&b.text))
             || pairs.any(|(a, b)| a.statement != b.statement)
         {
             return Err(changed());

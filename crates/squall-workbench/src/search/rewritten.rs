@@ -84,6 +84,12 @@ impl RewrittenPlan {
         Ok(Self { plan, pool: sandbox::create_pool(true)?, _mirror: mirror })
     }
 
+    /// Returns whether the run ends without its final requests.
+    #[must_use]
+    pub fn is_safety_only(&self) -> bool {
+        self.plan.knobs.clients.safety_only
+    }
+
     /// Makes every later incarnation a new process.
     ///
     /// # Errors

@@ -126,6 +126,11 @@ impl Language {
         }
     }
 
+    /// Gives a boolean call the type of a comparison, which in Go fits every named boolean type.
+    pub(super) fn as_comparison(self, call: String) -> String {
+        if self == Self::Go { format!("({call} == true)") } else { call }
+    }
+
     pub(super) fn declare(self, name: &str, value: &str) -> String {
         match self {
             Self::Python => format!("{name} = {value}"),

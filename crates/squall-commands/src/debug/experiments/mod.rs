@@ -27,7 +27,7 @@ pub(crate) fn run(
     checked: &CheckedRun,
     debugger: &Debugger,
 ) -> Result<Experiments, Failure> {
-    let (files, sites) = rewrite_sources(plan, debugger);
+    let (files, sites) = rewrite_sources(plan, debugger)?;
     if sites.is_empty() {
         return Err(Failure::usage("the recorded code has no line that an experiment can change"));
     }
@@ -35,12 +35,13 @@ pub(crate) fn run(
     let end_us = debugger.end_us();
     let perform = || {
         let rewritten = RewrittenPlan::new(plan, &files)?;
-        let Some(mut search) = Search::prepare(rewritten, &sites, checked, end_us)? else {
-            return Err(Failure::usage(
-                "the replay for the experiments differed from the run; if you have edited the \
-                 code, run it again first",
-            ));
-        };
+        let search = Search::prepare(rewritten, &sites, checked, end_us).map_err(|failure| {
+            let cause = failure.summary();
+            Failure::environment(format!("squall's changed copy of the program failed: {cause}"))
+        })?;
+        let mut search = search.ok_or_else(|| {
+            Failure::environment("squall's changed copy of the program does not repeat the run")
+        })?;
         let passing = search.run()?.into_iter();
         let passing = passing.map(|it| describe(it, &search, &sites)).collect();
         Ok(Experiments { tried: search.replays, passing })
@@ -56,13 +57,20 @@ pub(crate) fn run(
 }
 
 /// Returns the new text of each recorded file by its canonical path, and the sites of all.
-fn rewrite_sources(plan: &Plan, debugger: &Debugger) -> (BTreeMap<PathBuf, String>, Vec<Site>) {
+fn rewrite_sources(
+    plan: &Plan,
+    debugger: &Debugger,
+) -> Result<(BTreeMap<PathBuf, String>, Vec<Site>), Failure> {
     let (mut files, mut sites, mut packages) = (BTreeMap::new(), Vec::new(), BTreeSet::new());
     let root = source_root(plan);
     for file in debugger.source_paths() {
         // The recording has the text too, but with its secrets masked.
         let Ok(path) = root.join(file).canonicalize() else { continue };
         let Ok(source) = fs::read_to_string(&path) else { continue };
+        if !debugger.has_recorded(file, &source) {
+            let why = format!("{file} has changed since this run; test it with: squall replay");
+            return Err(Failure::data(why));
+        }
         let Some(language) = Language::of(&path, &source) else { continue };
 
         let package = (language == Language::Go).then(|| path.with_file_name(""));
@@ -72,7 +80,7 @@ fn rewrite_sources(plan: &Plan, debugger: &Debugger) -> (BTreeMap<PathBuf, Strin
             files.insert(path, text);
         }
     }
-    (files, sites)
+    Ok((files, sites))
 }
 
 fn describe(evaluation: Evaluation, search: &Search<'_>, sites: &[Site]) -> Experiment {
@@ -85,9 +93,13 @@ fn describe(evaluation: Evaluation, search: &Search<'_>, sites: &[Site]) -> Expe
     let condition = match change {
         Change::Invert(text) => format!("{node} takes `{text}` as {}{time}", !evaluation.outcome),
         Change::Skip => format!("{node} skips line {line}{time}"),
-        Change::Replace { old, new } => format!("line {line} has `{new}` instead of `{old}`"),
-        Change::Swap(next) if next == line => format!("the statements on line {line} swap places"),
-        Change::Swap(next) => format!("the statement on line {next} runs before line {line}"),
+        Change::Compare { old, new } => format!("all nodes use `{new}` instead of `{old}`"),
+        Change::OtherOperand(name) => {
+            format!("all nodes always take the other operand of `{name}`")
+        }
+        Change::Swap { next_line, next } => {
+            format!("all nodes run `{next}` (line {next_line}) before this statement")
+        }
     };
 
     Experiment {

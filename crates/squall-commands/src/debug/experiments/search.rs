@@ -100,9 +100,17 @@ impl<'a> Search<'a> {
         while shown.len() < SHOWN_MAX && !passing.is_empty() && !stop::is_requested() {
             // The changes in one step tend to be different ways to prevent the same thing.
             let is_elsewhere = |it: &Evaluation| shown.iter().all(|other| other.turn != it.turn);
-            let best = passing.remove(passing.iter().position(is_elsewhere).unwrap_or(0));
+            let first = passing.iter().position(is_elsewhere).unwrap_or(0);
+
+            // Another operator says more about a line than one other result does.
+            let place = |it: Evaluation| (&self.sites[it.site].file, self.sites[it.site].line);
+            let is_better = |it: &Evaluation| {
+                let change = &self.sites[it.site].change;
+                place(*it) == place(passing[first])
+                    && matches!(change, Change::Compare { .. } | Change::OtherOperand(_))
+            };
+            let best = passing.remove(passing.iter().position(is_better).unwrap_or(first));
             if self.replay(best)?.is_some_and(|run| self.has_passed(&run)) {
-                let place = |it: Evaluation| (&self.sites[it.site].file, self.sites[it.site].line);
                 passing.retain(|other| place(*other) != place(best));
                 shown.push(best);
             }
@@ -153,11 +161,11 @@ impl<'a> Search<'a> {
                 // The last evaluation, the first, the last but one, and so on.
                 let round = (2 * (tried - 1 - index)).min(2 * index + 1);
                 let stage = match change {
-                    Change::Replace { .. } => 0,
+                    Change::Compare { .. } | Change::OtherOperand(_) => 0,
                     Change::Invert(_) | Change::Skip if is_rare => 1,
-                    Change::Swap(_) if is_rare => 2,
+                    Change::Swap { .. } if is_rare => 2,
                     Change::Invert(_) => 2 + round,
-                    Change::Skip | Change::Swap(_) => 4 + 2 * round,
+                    Change::Skip | Change::Swap { .. } => 4 + 2 * round,
                 };
                 candidates.push(((stage, round, Reverse(evaluation.position)), *evaluation));
             }
@@ -185,7 +193,13 @@ impl<'a> Search<'a> {
     /// A change must not pass by breaking the program, or by serving fewer requests.
     fn has_passed(&self, RewrittenRun { checked, results, .. }: &RewrittenRun) -> bool {
         let is_known = |code| self.original.checked.findings.iter().any(|(it, _)| it.code == code);
-        matches!(checked.verdict, RunVerdict::Held | RunVerdict::NotExercised)
+        let has_no_violation = match checked.verdict {
+            RunVerdict::Held | RunVerdict::NotExercised => true,
+            // A run that was cut off at its violation has no final requests to decide anything.
+            RunVerdict::Unknown => self.plan.is_safety_only(),
+            RunVerdict::Broken | RunVerdict::NodeError => false,
+        };
+        has_no_violation
             && checked.end == End::Done
             && checked.findings.iter().all(|(finding, _)| is_known(finding.code))
             && *results >= self.original.results

@@ -28,13 +28,18 @@ pub(super) enum Change {
     /// Inverts this condition.
     Invert(String),
     Skip,
-    /// Uses another operator or function.
-    Replace {
+    /// Uses a neighboring operator.
+    Compare {
         old: String,
         new: String,
     },
-    /// Runs the next statement, which begins on this line, first.
-    Swap(u32),
+    /// Takes the other argument of this function.
+    OtherOperand(String),
+    /// Runs the next statement first.
+    Swap {
+        next_line: u32,
+        next: String,
+    },
 }
 
 #[derive(Clone, Copy, Default)]
@@ -115,6 +120,7 @@ impl<'a> Rewriter<'a> {
         let site = self.add_site(node, Change::Invert(self.excerpt(bare)));
         let conversion = if self.language == Language::Go { "bool" } else { "" };
         let call = self.call(node, "Decide", &format!("{site}, {conversion}({text})"));
+        let call = self.language.as_comparison(call);
         if has_parentheses { format!("({call})") } else { call }
     }
 
@@ -134,9 +140,10 @@ impl<'a> Rewriter<'a> {
 
         let [a, b] = [left, right].map(|operand| self.excerpt(operand));
         let [old, new] = [operator, operator ^ 1].map(|it| format!("{a} {} {b}", ORDERINGS[it]));
-        let site = self.add_site(node, Change::Replace { old, new });
+        let site = self.add_site(node, Change::Compare { old, new });
         let [a, b] = [left, right].map(|operand| self.render(operand, context));
-        Some(self.call(node, "Compare", &format!("{site}, {operator}, ({a}), ({b})")))
+        let call = self.call(node, "Compare", &format!("{site}, {operator}, ({a}), ({b})"));
+        Some(self.language.as_comparison(call))
     }
 
     fn render_extremum(&mut self, node: Node<'_>, context: Context) -> Option<String> {
@@ -154,8 +161,7 @@ impl<'a> Rewriter<'a> {
             return None;
         }
 
-        let new = format!("{prefix}{}", if is_max { "min" } else { "max" });
-        let site = self.add_site(node, Change::Replace { old: old.to_owned(), new });
+        let site = self.add_site(node, Change::OtherOperand(old.to_owned()));
         let [a, b] = arguments.map(|argument| self.render(argument, context));
         let is_max = self.language.boolean(is_max);
         let call = self.call(node, "Pick", &format!("{site}, {is_max}, ({a}), ({b})"));
@@ -215,7 +221,8 @@ impl<'a> Rewriter<'a> {
             return;
         }
 
-        let site = self.add_site(first.node, Change::Swap(line_of(second.node)));
+        let (next_line, next) = (line_of(second.node), self.excerpt(second.node));
+        let site = self.add_site(first.node, Change::Swap { next_line, next });
         let is_usual = self.language.helper(&format!("Order{site}"));
         let copy = self.language.guard(std::slice::from_ref(&is_usual), false, moved_text);
         first.before.push(self.language.declare(&is_usual, &self.decide(site)));
@@ -282,8 +289,10 @@ mod tests {
         let describe = |Site { line, change, .. }| match change {
             Change::Invert(condition) => format!("{line}: invert {condition}"),
             Change::Skip => format!("{line}: skip"),
-            Change::Replace { new, .. } => format!("{line}: {new}"),
-            Change::Swap(other) => format!("{line}: swap with {other}"),
+            Change::Compare { new: text, .. } | Change::OtherOperand(text) => {
+                format!("{line}: {text}")
+            }
+            Change::Swap { next_line, .. } => format!("{line}: swap with {next_line}"),
         };
         sites.into_iter().map(describe).collect()
     }
@@ -317,12 +326,12 @@ func vote(term int) {
 }
 ";
 
-        for (language, source, and, min) in [
-            (Language::Python, python, "and", "min"),
-            (Language::TypeScript, typescript, "&&", "Math.min"),
-            (Language::Go, go, "&&", "min"),
+        for (language, source, and, max) in [
+            (Language::Python, python, "and", "max"),
+            (Language::TypeScript, typescript, "&&", "Math.max"),
+            (Language::Go, go, "&&", "max"),
         ] {
-            let (invert, pick) = (format!("4: invert term > old {and} ok"), format!("5: {min}"));
+            let (invert, pick) = (format!("4: invert term > old {and} ok"), format!("5: {max}"));
             let expected =
                 ["4: term >= old", &invert, "5: swap with 6", &pick, "5: skip", "6: skip"];
             assert_eq!(list(language, source), expected, "{language:?}");
