@@ -249,7 +249,7 @@ for (const engine of Object.keys(ENGINES)) {
     await page.frameLocator('#viewer iframe').locator('#verdict.broken').waitFor();
     await activate(page, '#viewer button', 'Debug the failure');
     await submit(page, 'Add a print', 'body["type"].upper()');
-    await assertText(page, '.answer-trail .cause code', /upper\(\) = .ECHO/);
+    await assertText(page, '.answer-trail .cause code', /upper\(\) = ECHO/);
     await assertText(page, '.line-pane', 'ECHO');
 
     await replaceSelectedLine(page, 'text = body["node_id"]');
@@ -365,6 +365,7 @@ test('squall view answers questions, and its export keeps the story', async (t) 
   await assertText(page, '.step-row:focus', step);
 
   await page.reload();
+  await page.waitForSelector(SELECTED_LINE);
   await assertText(page, '.line-pane h3', opening);
   assert.ok(await page.isHidden('#verdict'));
   await activate(page, '.debugger button', 'Other panels');
@@ -400,12 +401,15 @@ test('the wrong value is marked, and leads to its origin even in an export', asy
 });
 
 test('experiments show a change that makes the run pass, but not in an export', async (t) => {
-  const program = DOUBLING_COUNTER.replace('2 * delta', 'delta').replace('> 0', '> 1');
+  const program = DOUBLING_COUNTER.replace('2 * delta', 'delta').replace(
+    '+= amount',
+    '+= min(amount, 0)',
+  );
   const page = await viewFailure(t, 'virtual', 'g-counter', program);
 
   await activate(page, '.answer-trail button', 'Run experiments');
   await assertText(page, '.answer-trail h3', 'Experiments');
-  await assertText(page, '.answer-trail .cause', /^The run passes if line 9 has amount >= 1 /);
+  await assertText(page, '.answer-trail .cause', /passes if all nodes .* other operand of min/);
   await assertLegible(page, 'experiments');
 
   squall('view', 'latest', '--out', 'counter.html');

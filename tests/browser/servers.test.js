@@ -19,7 +19,9 @@ after(close);
 
 test("a call between servers leads to its line in an exported page", { skip }, async (t) => {
   const source = new URL("../../squall/tests/real/servers/wallets.py", import.meta.url);
-  writeFileSync(join(scratch, "wallets.py"), `${readFileSync(source)}# <img src=x>\n`);
+  // An export has only the lines around those of its steps.
+  const text = readFileSync(source, "utf8").replace(/GET \/balance.*/, "$&  # <img src=x>");
+  writeFileSync(join(scratch, "wallets.py"), text);
   writeFileSync(join(scratch, "cluster.toml"), CLUSTER);
   squall("test", "--cluster", "cluster.toml", ...FLAGS.split(" "));
   squall("view", "--out", "run.html");
