@@ -75,7 +75,7 @@ pub use search::minimize::{
 };
 pub use search::needed_messages::without_messages;
 pub use search::pool::{Job, WorkerPool};
-#[cfg(unix)]
+#[cfg(not(target_family = "wasm"))]
 #[doc(hidden)]
 pub use search::rewritten::{RewrittenPlan, RewrittenRun, TurnLog};
 pub use search::sweep::{SeedResult, Summary, TWICE_EVERY, sweep, sweep_plans, sweep_plans_twice};

@@ -48,7 +48,8 @@ impl DebugSession {
         let dir = dir.canonicalize()?;
         let has_nodes = replay::read_plan(&dir.join("plan.json")).is_ok_and(|it| !it.has_servers());
         let has_code = debugger.source_paths().next().is_some();
-        let node_run = (has_nodes && has_code && cfg!(unix)).then(|| dir.clone());
+        let node_run =
+            (has_nodes && has_code && !cfg!(target_family = "wasm")).then(|| dir.clone());
         let record = move |prints: &[Print]| {
             let (_, checked) = read_run(&dir).map_err(to_recording_error)?;
             record::record(&locate_programs(&dir)?, &checked, &dir, prints)
