@@ -110,7 +110,9 @@ fn no_state_leaks_between_runs() {
 /// Asserts that no run failed, even one that a fresh process would not have reproduced.
 pub(crate) fn assert_no_failed_runs(ended: &CommandOutput) {
     assert_eq!(ended.assert_code(0).verdict()["not_reproduced"], 0);
-    assert_eq!(ended.stderr, "");
+    // Whether a build takes long enough to be announced depends on the caches.
+    let mut messages = ended.stderr.lines().filter(|line| !line.starts_with("squall: compiling"));
+    assert_eq!(messages.next(), None);
 }
 
 #[test]
