@@ -1,4 +1,4 @@
-//! Stories must state only what has happened, and show the values that have decided it.
+//! Stories state only recorded facts, and show the values behind each comparison.
 
 use std::fs;
 

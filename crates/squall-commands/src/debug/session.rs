@@ -111,7 +111,7 @@ impl DebugSession {
         self.node_run.is_some()
     }
 
-    /// Like [`Self::experiment`], and says on the terminal what it is doing.
+    /// Like [`Self::experiment`], but shows a status line meanwhile.
     pub(super) fn experiment_with_status(&mut self) -> Result<(String, Value), Failure> {
         let mut status = StatusLine::new();
         status.set("replaying the run with one line changed at a time; Ctrl-C skips this");

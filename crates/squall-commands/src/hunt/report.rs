@@ -560,7 +560,7 @@ fn write_finding(SavedFinding { dir, plan, checked, metadata }: &SavedFinding, o
         write_ext4_caveat(plan, out);
     }
     if metadata.is_cut_short {
-        write_row("", "shrinking was cut short; the next hunt continues it", out);
+        write_row("", "shrinking was cut short, so some of these may be unnecessary", out);
     }
     if let Some(ReproductionStats { tried, failed }) = metadata.repeats.filter(|it| it.tried > 0) {
         write_row("reproduces", &format!("in {failed} of {}", pluralize(tried, "repeat")), out);

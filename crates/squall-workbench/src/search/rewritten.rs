@@ -49,7 +49,7 @@ pub struct RewrittenRun {
     pub turns: Vec<TurnLog>,
 }
 
-/// What a node has written to stderr at one time, in one turn or several.
+/// A node's stderr output at one instant of virtual time, which may span several turns.
 #[derive(Debug)]
 pub struct TurnLog {
     /// The node's name.
@@ -227,7 +227,7 @@ impl TurnCollector {
 
 impl TurnListener for TurnCollector {
     fn begin_turn(&mut self, t: u64, _: Option<u64>, _: &str, _: &[u8]) {
-        // Whatever precedes the first input is a part of the first turn.
+        // Output written during startup belongs to the first turn.
         let last = self.with_last_turn(|turn| (turn.life, *turn.t.get_or_insert(t)));
         if let Some((life, _)) = last.filter(|(_, begun)| *begun != t) {
             self.add_turn(life, Some(t));

@@ -1,4 +1,4 @@
-//! What the search for sites must know about each language's syntax.
+//! Language-specific syntax rules for finding and rewriting sites.
 
 use std::path::Path;
 

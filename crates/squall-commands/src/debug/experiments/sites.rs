@@ -59,7 +59,7 @@ struct Rewriter<'a> {
     sites: &'a mut Vec<Site>,
 }
 
-/// A statement, and what its experiments put around it.
+/// A statement, with the guards and copies that are inserted around it.
 struct Statement<'t> {
     node: Node<'t>,
     role: Role,

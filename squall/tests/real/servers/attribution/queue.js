@@ -1,4 +1,4 @@
-// Whichever request finds the queue idle makes the calls of all, while its handler waits for that.
+// A handler that finds the queue idle drains it, and so makes the calls of other requests too.
 
 const http = require("node:http");
 const net = require("node:net");
