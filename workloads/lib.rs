@@ -1,7 +1,7 @@
 //! The workloads. Each directory holds one: its descriptor (`mod.rs`), clients (`client.rs`),
 //! built-in nodes and starters. To add a workload, declare its module and list its descriptor here.
 //!
-//! **Internal to squall.** See `docs/add-a-workload.md`.
+//! **Internal to squall.** See `contributing/add-a-workload.md`.
 //!
 //! The design problems are workloads without built-in nodes. Each has a generator that both its
 //! checker and its fixture (`squall learn fixture`) use, so the learner's service is never the

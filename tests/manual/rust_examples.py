@@ -90,8 +90,8 @@ def list_files() -> dict[str, str]:
     node, test, workload = read_examples("docs/rust.md")
     (cluster_hunt,) = read_examples("docs/server-hunts.md")
     service, calls = read_examples(RPC_README)
-    descriptor, client, built_in, module, _ = read_examples("docs/add-a-workload.md")
-    system, _ = read_examples("docs/add-a-system.md")
+    descriptor, client, built_in, module, _ = read_examples("contributing/add-a-workload.md")
+    system, _ = read_examples("contributing/add-a-system.md")
 
     paths = (f'{name} = {{ path = "{ROOT / path}" }}\n' for name, path in CRATES.items())
     main = f"async fn main() -> Result<(), Box<dyn std::error::Error>> {{\n{calls}Ok(())\n}}\n"

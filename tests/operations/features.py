@@ -19,7 +19,7 @@ from harness.checks import require
 from harness.ports import HOST
 from protocols import RedisClient, UnexpectedResponse, exchange
 
-# A copy in a cell file (docs/formats.md), with its value's length, its generation and a `u32`.
+# A copy in a cell file (contributing/formats.md), with its value's length, generation and a `u32`.
 CELL_COPY = struct.Struct("<8xI4xQ8xI")
 SECTOR_BYTES = 4096
 # The Redis errors that do not depend on the request.

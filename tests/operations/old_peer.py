@@ -20,7 +20,7 @@ from harness.ports import HOST
 from harness.processes import init_script, log_tails, program
 
 OLD_LEVEL = 3
-# A frame's length, which includes the checksum, and that checksum (docs/formats.md).
+# A frame's length, which includes the checksum, and that checksum (contributing/formats.md).
 FRAME_HEADER = struct.Struct("<II")
 CRC32C_POLYNOMIAL = 0x82F63B78
 

@@ -1,6 +1,6 @@
 //! The interface between the workbench and a workload.
 //!
-//! **Internal to squall.** See `docs/add-a-workload.md`.
+//! **Internal to squall.** See `contributing/add-a-workload.md`.
 //!
 //! A workload is a directory in `workloads/` that exports one [`Descriptor`]. The descriptor names
 //! the workload's clients and checker ([`Workload`], [`Machine`]), its built-in nodes

@@ -1,7 +1,7 @@
 //! Build a replicated system in a few lines, from a state machine and its HTTP routes.
 //!
 //! **Internal to squall.** It is a framework for writing a small system (see
-//! `docs/add-a-system.md`), and starts no processes: `squall-cluster` runs the result.
+//! `contributing/add-a-system.md`), and starts no processes: `squall-cluster` runs the result.
 //!
 //! ```
 //! use serde::{Deserialize, Serialize};

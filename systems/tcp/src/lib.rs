@@ -19,8 +19,9 @@
 //! Each member connects to every other, and sends only on the connections that it opened. It first
 //! sends a hello that identifies its group, name, data directory and incarnation. Broken
 //! connections are reopened, and messages in flight are lost, as protocols expect of a network. See
-//! `docs/formats.md` for the frames. One-way messages take priority; requests and responses keep
-//! their order. Heartbeats tell each member which others are responsive; see [`ClusterHealth`].
+//! `contributing/formats.md` for the frames. One-way messages take priority; requests and responses
+//! keep their order. Heartbeats tell each member which others are responsive; see
+//! [`ClusterHealth`].
 //!
 //! # Clients
 //!

@@ -1,5 +1,5 @@
 //! The exchange by which both ends of a connection to a member port show that they have a password
-//! in common. It does no I/O; see `docs/formats.md` for the frames.
+//! in common. It does no I/O; see `contributing/formats.md` for the frames.
 //!
 //! ```text
 //! claimant                                      verifier

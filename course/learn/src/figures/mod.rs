@@ -1,8 +1,8 @@
 //! Live figures: small clusters in a lesson's text, each with a few controls and a goal.
 //!
-//! A figure is a `figure` code block; `docs/write-lessons.md` has the format. Its run depends only
-//! on the reader's settings and on the buttons pressed, so it is replayed after every change. That
-//! provides undo, and shows the same actions under another setting.
+//! A figure is a `figure` code block; `contributing/write-lessons.md` has the format. Its run
+//! depends only on the reader's settings and on the buttons pressed, so it is replayed after every
+//! change. That provides undo, and shows the same actions under another setting.
 
 mod run;
 #[cfg(not(target_family = "wasm"))]

@@ -1,4 +1,4 @@
--- The functions that rules and invariants share. docs/write-lessons.md describes them.
+-- The functions that rules and invariants share. contributing/write-lessons.md describes them.
 
 -- The list of definitions. Its field `current` is the one that is running.
 rules = {}

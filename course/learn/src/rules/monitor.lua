@@ -1,4 +1,4 @@
--- The functions that an invariants.lua file uses. docs/write-lessons.md describes them.
+-- The functions that an invariants.lua file uses. contributing/write-lessons.md describes them.
 
 local watchers = { send = {}, receive = {}, kill = {}, ["end"] = {} }
 local time_ns, send_probe, culprit = 0, nil, nil

@@ -1,4 +1,4 @@
--- The functions that a rules.lua file uses. docs/write-lessons.md describes them.
+-- The functions that a rules.lua file uses. contributing/write-lessons.md describes them.
 -- `host` provides the process.
 
 local inbox, handlers, requests, last_id = {}, {}, {}, 0

@@ -1,4 +1,4 @@
-// The data of a live figure. `src/figures/` produces it, and `docs/write-lessons.md` explains it.
+// The data of a live figure. `src/figures/` produces it; see `contributing/write-lessons.md`.
 
 /** The JSON in a `figure.live` element. */
 export interface EmbeddedFigure {

@@ -1,4 +1,4 @@
-// The entry point of the tour's pages. `docs/write-lessons.md` explains how to add a scene.
+// The entry point of the tour's pages. `contributing/write-lessons.md` explains how to add a scene.
 
 import { mountFigures } from "../figures/mount.js";
 import { CROWD_SCENE } from "./crowd.js";

@@ -1,6 +1,6 @@
 //! A run of built-in nodes in which only commands advance time, for the figures of lessons.
 //!
-//! It accepts the commands of `squall play`, and the additional ones in `docs/write-lessons.md`.
+//! It accepts the commands of `squall play`, and those in `contributing/write-lessons.md`.
 //! Nothing is saved, and nothing depends on real time.
 
 use std::sync::Arc;

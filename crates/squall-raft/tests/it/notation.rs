@@ -37,7 +37,7 @@ fn format_entry(entry: &Entry) -> String {
     format!("{} {what}", format_entry_id(entry.id))
 }
 
-/// Formats an on-disk log entry; see `docs/formats.md`.
+/// Formats an on-disk log entry; see `contributing/formats.md`.
 pub(crate) fn format_record(record: Record<'_>) -> String {
     let what = match record.kind {
         0 => "noop".to_owned(),

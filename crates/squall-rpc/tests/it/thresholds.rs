@@ -1,4 +1,4 @@
-//! Compares batches with single calls, around their limits. See `docs/fast-paths.md`.
+//! Compares batches with single calls, around their limits. See `contributing/fast-paths.md`.
 
 use std::sync::atomic::Ordering::Relaxed;
 

@@ -10,7 +10,7 @@
 //!
 //! Only output is masked, so a run's events, verdict and hash never depend on what is registered.
 //! An input that a replay needs has [references](withhold) in place of its secrets.
-//! `docs/decisions/015-one-masker.md` explains why the rules are squall's own.
+//! `contributing/decisions/015-one-masker.md` explains why the rules are squall's own.
 
 mod dictionary;
 mod formats;

@@ -1,4 +1,4 @@
-//! Bodies of sizes around the balancer's thresholds arrive unchanged. See `docs/fast-paths.md`.
+//! Bodies around the balancer's thresholds arrive unchanged. See `contributing/fast-paths.md`.
 
 use std::io::{BufReader, Read, Write};
 use std::net::{SocketAddr, TcpListener, TcpStream};

@@ -1,4 +1,4 @@
-//! Compares the pages of a room with a list of all its messages. See `docs/fast-paths.md`.
+//! Compares the pages of a room with a list of all its messages. See `contributing/fast-paths.md`.
 
 use squall_chat::{Chat, ChatResponse, HISTORY_MAX, LISTED_MAX, Query};
 use squall_node::Random;

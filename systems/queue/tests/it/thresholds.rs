@@ -1,4 +1,5 @@
-//! Compares the queue's batches with a sorted list, around their limits. See `docs/fast-paths.md`.
+//! Compares the queue's batches with a sorted list, around their limits.
+//! See `contributing/fast-paths.md`.
 
 use squall_node::Random;
 use squall_queue::service::{QueueService, ServiceMessage};

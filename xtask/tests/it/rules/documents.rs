@@ -14,7 +14,7 @@ pub(super) const DOCUMENTS: &[&str] = &[
     "LICENSE-MIT",
     "README.md",
     "docs/trace.md",
-    "docs/decisions",
+    "contributing/decisions",
 ];
 
 /// The required documents must exist and must not be empty.
@@ -174,19 +174,19 @@ pub(crate) const DECISIONS_RULE: Rule = Rule {
     name: "decisions",
     check: check_decision_records,
     bad: &[
-        &[("docs/decisions/003-later.md", "# 003: later\n")],
-        &[("docs/decisions/002-next.md", "# Next\n")],
-        &[("docs/decisions/notes.md", "# Notes\n")],
+        &[("contributing/decisions/003-later.md", "# 003: later\n")],
+        &[("contributing/decisions/002-next.md", "# Next\n")],
+        &[("contributing/decisions/notes.md", "# Notes\n")],
     ],
-    good: &[&[("docs/decisions/002-next.md", "# 002: next\n")]],
+    good: &[&[("contributing/decisions/002-next.md", "# 002: next\n")]],
 };
 
 fn check_decision_records(tree: &Tree) -> Vec<Finding> {
-    let pages = tree.files().filter(|(path, _)| path.starts_with("docs/decisions/"));
+    let pages = tree.files().filter(|(path, _)| path.starts_with("contributing/decisions/"));
     let mut findings = Vec::new();
     for (place, (path, text)) in pages.enumerate() {
         let number = format!("{:03}", place + 1);
-        if !path.starts_with(&format!("docs/decisions/{number}-")) {
+        if !path.starts_with(&format!("contributing/decisions/{number}-")) {
             findings.push(Finding::for_file(path, format!("expected number {number}")));
         } else if !text.starts_with(&format!("# {number}: ")) {
             findings

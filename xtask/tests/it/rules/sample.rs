@@ -93,7 +93,7 @@ impl Tree {
             }
         }
         let decision = "# 001: one World\n\n[map](../../ARCHITECTURE.md)\n";
-        tree.write("docs/decisions/001-one-world.md", decision);
+        tree.write("contributing/decisions/001-one-world.md", decision);
         tree.write("LICENSE-MIT", "MIT License\n\nPermission is hereby granted, free of charge,\n");
         tree.write("LICENSE-APACHE", "Apache License\nVersion 2.0, January 2004\nAPPENDIX:\n");
         tree

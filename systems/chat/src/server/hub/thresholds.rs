@@ -1,4 +1,4 @@
-//! Compares a room's cache with a list of all its messages. See `docs/fast-paths.md`.
+//! Compares a room's cache with a list of all its messages. See `contributing/fast-paths.md`.
 
 use std::sync::{Arc, Mutex};
 

@@ -1,4 +1,4 @@
-//! The file format of a snapshot backup; see `docs/formats.md`.
+//! The file format of a snapshot backup; see `contributing/formats.md`.
 
 use std::fs::File;
 use std::io::{self, BufReader, BufWriter, ErrorKind, Read, Seek, SeekFrom, Write};

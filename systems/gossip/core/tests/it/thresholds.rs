@@ -1,4 +1,4 @@
-//! Views of sizes around the capacity of one packet. See `docs/fast-paths.md`.
+//! Views of sizes around the capacity of one packet. See `contributing/fast-paths.md`.
 
 use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
