@@ -73,7 +73,7 @@ install_basics() {
 
 install_linters() {
   debian_packages shellcheck:shellcheck luacheck:lua-check
-  packages pip linters ruff==0.17.8 mypy==2.5.0
+  packages pip linters ruff==0.17.9 mypy==2.5.0
 }
 
 install_node() {

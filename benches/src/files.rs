@@ -1,4 +1,4 @@
-//! Times squall's checkers on real-world histories, against porcupine-rs 0.1 and todc-utils 0.1,
+//! Times squall's checkers on real-world histories, against porcupine-rs 0.3 and todc-utils 0.1,
 //! and against adya 0.1 for transactions. All start with the history in memory.
 
 use std::collections::BTreeMap;

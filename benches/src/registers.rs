@@ -1,4 +1,4 @@
-//! Compares squall with porcupine-rs 0.1 and todc-utils 0.1 on random histories of a
+//! Compares squall with porcupine-rs 0.3 and todc-utils 0.1 on random histories of a
 //! compare-and-set register. All three use the same specification.
 
 use porcupine_rs::{Model, Operation};
