@@ -4,6 +4,7 @@
 # Every ignored test, except those of slower-tests and of the runtimes' own steps.
 step_ignored_tests() {
   use_recent_go || return 0
+  export ALL_CASES=1
   local filter skipped=() sweeps=(rules:: faulty_nodes:: determinism::)
   local others=(shims::go shims::node:: stars::go servers::lines::{go,node,python} real_histories)
   [[ $1 == servers ]] || others+=(servers::)
@@ -11,8 +12,8 @@ step_ignored_tests() {
   for filter in "${others[@]}" $(slower_tests); do skipped+=(--skip "$filter"); done
   case $1 in
     servers) ! has_namespaces || ignored_tests "${skipped[@]}" servers:: ;;
-    sweeps) THOROUGH=1 ignored_tests "${skipped[@]}" "${sweeps[@]}" ;;
-    others) THOROUGH=1 ignored_tests "${skipped[@]}" ;;
+    sweeps) ignored_tests "${skipped[@]}" "${sweeps[@]}" ;;
+    others) ignored_tests "${skipped[@]}" ;;
   esac
 }
 
@@ -47,14 +48,24 @@ step_more_rounds() {
   ROUNDS=5 cargo test --workspace --locked --test real -- --include-ignored extremes:: pipelines::
 }
 
-# Repeats the modules whose tests otherwise take a sample, with all of their seeds and cases.
+# slower-tests and ignored-tests already run all of their cases.
+step_all_cases() {
+  local modules
+  mapfile -t modules < <(modules_that_call sample_or_all)
+  ALL_CASES=1 plain_tests --tests -- "${modules[@]}"
+}
+
+# Repeats the modules whose tests otherwise run few seeds.
 step_thorough() {
-  local modules slower
-  mapfile -t modules < <(tracked_files '*/tests/*.rs' | xargs -0 grep -l quick_or_thorough |
-    to_test_paths)
-  mapfile -t slower < <(slower_tests | grep -Ff <(printf '%s\n' "${modules[@]}"))
+  local modules
+  use_recent_go || return 0
+  mapfile -t modules < <(modules_that_call quick_or_thorough)
   THOROUGH=1 plain_tests --tests -- "${modules[@]}"
-  THOROUGH=1 plain_tests --tests -- --ignored --exact "${slower[@]}"
+  THOROUGH=1 ignored_tests "${modules[@]}"
+}
+
+modules_that_call() {
+  tracked_files '*/tests/*.rs' | xargs -0 grep -l "$1" | to_test_paths
 }
 
 # Repeats a large run with another directory, home, time zone and build profile.
@@ -436,7 +447,7 @@ step_third_party_nodes() {
 # Clients can see every planted bug, and a hunt reports none of the correct twins.
 step_planted_bugs() {
   use_release_build
-  python3 -B benches/bugs/hunt.py "$squall" "--$1"
+  python3 -B benches/bugs/hunt.py "$squall" "--$1" --runs "${TWIN_RUNS:-100}"
 }
 
 step_flaky_tests() {
@@ -444,12 +455,12 @@ step_flaky_tests() {
   python3 -B "benches/flaky/$1.py" "$squall"
 }
 
-# Hunts on squall's own systems, with failing disks too. HUNT_SECONDS makes each hunt longer.
+# Hunts on squall's own systems, with failing disks too. HUNT_RUNS makes each hunt longer.
 step_own_hunts() {
   local file faults=partition,kill,power,kill-between-writes,stall,stall-sync,disk-error,disk-full
   use_release_build
   for file in course/learn/clusters/squall/*.toml tests/servers/files/cluster.toml; do
     "$squall" hunt --cluster "$file" --clock virtual --nemesis "$faults" --seed 1 \
-      --budget "${HUNT_SECONDS:-15}" --accept idle-fault --store "$scratch/own-hunts"
+      --runs "${HUNT_RUNS:-12}" --accept idle-fault --store "$scratch/own-hunts"
   done
 }

@@ -22,22 +22,19 @@ background node-recorder python-recorder
 group more-tests
 tools node go
 builds test-build
-steps slower-tests
+steps slower-tests all-cases
 background origins macos-overlays
 
 group slow-tests
 tools node clients postgres strace test-programs
 builds test-build
-steps ignored-tests:{sweeps,others} thorough more-rounds
+steps ignored-tests:{sweeps,others}
 
 group api
 background rustdoc macos
 
 group rust-users
-background rust-examples manual-examples peers rust-style
-
-group searches
-background sweeps fuzz
+background rust-examples manual-examples rust-style
 
 group arm64
 tools arm64
@@ -65,7 +62,7 @@ group servers
 tools node clients nginx postgres test-programs
 builds test-build
 steps ignored-tests:servers server-shims debuggers
-background compose-files more-origins
+background compose-files
 
 group hunts
 tools node go
@@ -148,6 +145,12 @@ builds dev-build site-build
 steps site:{learner,webkit,versions,debugger}
 
 # ---- steps that run only by name, and belong to no tier ----
+
+# These only repeat other steps with more seeds; see contributing/long-checks.md.
+extra sweeps fuzz peers more-rounds more-origins
+
+extra thorough
+tools node clients postgres strace test-programs
 
 extra real-histories
 

@@ -63,10 +63,10 @@ use_recent_go() {
   has_micromamba && use_runtime go "$oldest"
 }
 
-# runtime_tests RUNTIME VERSION FILTER...: only the latest listed version gets all seeds.
+# runtime_tests RUNTIME VERSION FILTER...: only the latest listed version gets all cases.
 runtime_tests() {
   local variables=()
-  [[ $2 != "$(runtime_versions "$1" | tail -n 1)" ]] || variables=(THOROUGH=1)
+  [[ $2 != "$(runtime_versions "$1" | tail -n 1)" ]] || variables=(ALL_CASES=1)
   env "${variables[@]}" cargo test --workspace --locked --test real --config "$runner_with_cc" \
     -- --include-ignored "${@:3}"
 }

@@ -108,10 +108,10 @@ run_steps() {
     run_step
     result=failed
     if [[ $status -eq 0 ]]; then
-      printf '=== %s: passed in %d s\n' "$running" $((SECONDS - start))
+      printf '=== %s: passed in %d s (%s)\n' "$running" $((SECONDS - start)) "$(cpu_time)"
       grep -q "^$running is incomplete" "$scratch/remarks" || result=$sources_hash
     else
-      printf '=== %s: FAILED after %d s\n' "$running" $((SECONDS - start))
+      printf '=== %s: FAILED after %d s (%s)\n' "$running" $((SECONDS - start)) "$(cpu_time)"
       printf ' %s' "$running" >>"$scratch/failed"
     fi
     echo "$running $((SECONDS - start)) $result" >>"$progress"
@@ -124,7 +124,10 @@ run_step() {
   IFS=: read -r name argument <<<"$running"
   # Each job gets a process group, so that everything that it starts can be stopped.
   set -m
-  ("step_${name//-/_}" "$argument") &
+  (
+    trap 'times >"$scratch/$running.times"' EXIT
+    "step_${name//-/_}" "$argument"
+  ) &
   step=$!
   (enforce_time_limit "$step") &
   watchdog=$!
@@ -135,6 +138,12 @@ run_step() {
   # A subshell that has only just started could handle a milder signal with this script's exit trap.
   { kill -KILL -- "-$watchdog" && wait "$watchdog"; } 2>/dev/null || true
   rm "$scratch/jobs/"{"$step","$watchdog"}
+}
+
+# Prints the CPU time of the step $running, from fields such as `1m2.500s`.
+cpu_time() {
+  awk -F '[ms ]+' '{ sum += 60 * ($1 + $3) + $2 + $4 } END { printf "%d CPU-s", sum }' \
+    "$scratch/$running.times" 2>/dev/null || echo 'killed'
 }
 
 # enforce_time_limit GROUP

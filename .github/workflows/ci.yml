@@ -72,6 +72,20 @@ jobs:
         run: sudo systemctl stop docker.socket docker.service
       - run: .ci/run --group ${{ matrix.group }}
 
+  # The longer checks, which repeat the groups' tests with more seeds.
+  searches:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: [sweeps fuzz peers, test-build more-rounds more-origins, test-build thorough]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v7
+      - uses: ./.github/actions/prepare
+      - run: .ci/run ${{ matrix.steps }}
+
   # The newest release of each runtime, unpinned.
   newest:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'

@@ -222,17 +222,18 @@ def prepare(squall: str, program: Program) -> Iterator[Sandbox]:
         yield Sandbox(squall, directory, executable)
 
 
-def hunt(squall: str, variant: Variant, seed: str, budget: str, counts_cpu: bool) -> Hunt:
+def hunt(variant: Variant, seed: str, options: argparse.Namespace) -> Hunt:
     program = variant.program
-    with prepare(squall, program) as sandbox:
+    with prepare(options.squall, program) as sandbox:
         flags = [program.workload, "--bin", sandbox.bin, "--jobs", "1", "--seed", seed]
         flags += program.flags
         arguments = ["--", variant.argument] if variant.argument else []
-        if counts_cpu:
-            output, seconds = sandbox.hunt_for_cpu_time(float(budget), *flags, *arguments)
+        if options.cpu:
+            output, seconds = sandbox.hunt_for_cpu_time(float(options.budget), *flags, *arguments)
         else:
+            limit = ["--runs", options.runs] if options.runs else ["--budget", options.budget]
             start = time.monotonic()
-            output = sandbox.run("hunt", *flags, "--budget", budget, *arguments)
+            output = sandbox.run("hunt", *flags, *limit, *arguments)
             seconds = time.monotonic() - start
 
         finding = None
@@ -346,7 +347,7 @@ def measure(bugs: Sequence[Variant], options: argparse.Namespace) -> dict[str, d
         checks = run_all([partial(check_plan, squall, bug) for bug in bugs], options)
         return {"plans": {"bugs": len(checks), "failed": sum(it.failed for it in checks)}}
     tasks = [
-        partial(hunt, squall, variant, seed, options.budget, options.cpu)
+        partial(hunt, variant, seed, options)
         for variant in (twins_of(bugs) if options.twins else bugs)
         for seed in options.seeds.split(",")
     ]
@@ -363,11 +364,13 @@ def main() -> int:
     add = parser.add_argument
     add("squall", metavar="SQUALL", help="the squall binary")
     add("--set", default=",".join(SETS), help="sets of bugs (default: %(default)s)")
-    add("--only", default="", metavar="TEXT", help="select bugs whose PROGRAM/BUG contains TEXT")
+    add("--only", default="", metavar="A,B", help="select bugs whose PROGRAM/BUG contains A or B")
     add("--dir", type=Path, default=HERE, help="the directory of the programs (default: this one)")
     add("--seeds", default="1", help="one hunt for each of these seeds (default: %(default)s)")
     add("--budget", default="60", help="seconds per hunt (default: %(default)s)")
-    add("--cpu", action="store_true", help="count the budget in CPU time, and do not shrink")
+    limit = parser.add_mutually_exclusive_group().add_argument
+    limit("--cpu", action="store_true", help="count the budget in CPU time, and do not shrink")
+    limit("--runs", metavar="N", help="limit each hunt to N runs instead of a time")
     add("--jobs", type=int, default=os.cpu_count() or 1, help="parallel hunts (default: all cores)")
     add("--json", action="store_true", help="print only the summary, as one line")
     mode = parser.add_mutually_exclusive_group()
@@ -385,7 +388,8 @@ def main() -> int:
     sets = options.set.split(",")
     if unknown := [name for name in sets if name not in SETS]:
         parser.error(f"unknown set {unknown[0]}; the sets are {', '.join(SETS)}")
-    bugs = [bug for bug in load_bugs(options.dir) if bug.set in sets and options.only in str(bug)]
+    bugs = [bug for bug in load_bugs(options.dir) if bug.set in sets]
+    bugs = [bug for bug in bugs if any(text in str(bug) for text in options.only.split(","))]
     if not bugs:
         parser.error("no bug matches --set and --only")
 

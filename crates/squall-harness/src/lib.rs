@@ -183,8 +183,14 @@ pub fn with_enough_time<T>(what: &str, attempt: impl FnMut(u64) -> Option<T>) ->
     value
 }
 
-/// Returns `thorough` if the variable `THOROUGH` is set, as in the full tier of CI, or else
-/// `quick`. A test uses it to choose its number of seeds or cases.
+/// Returns `all` if the variable `ALL_CASES` or `THOROUGH` is set, or else `sample`. A test uses it
+/// to choose among distinct cases, all of which the full tier of CI runs.
+pub fn sample_or_all<T>(sample: T, all: T) -> T {
+    if std::env::var_os("ALL_CASES").is_some() { all } else { quick_or_thorough(sample, all) }
+}
+
+/// Returns `thorough` if the variable `THOROUGH` is set, as in the nightly searches, or else
+/// `quick`. A test uses it to choose its number of seeds.
 pub fn quick_or_thorough<T>(quick: T, thorough: T) -> T {
     if std::env::var_os("THOROUGH").is_some() { thorough } else { quick }
 }

@@ -5,7 +5,7 @@ use std::io::Write;
 use std::process::Stdio;
 
 use serde_json::json;
-use squall_harness::quick_or_thorough;
+use squall_harness::sample_or_all;
 
 use crate::shell::{CommandOutput, Shell};
 
@@ -453,7 +453,7 @@ fn history_of_a_saved_run_gets_a_consistent_verdict() {
         "unique-ids",
     ];
     let help = shell.run("test --help").stdout;
-    for workload in workloads.into_iter().step_by(quick_or_thorough(3, 1)) {
+    for workload in workloads.into_iter().step_by(sample_or_all(3, 1)) {
         assert!(help.contains(workload), "{workload} is missing in {help}");
         // The `clocks` node keeps its log in memory, so it cannot survive a kill.
         let kill = if workload == "clocks" { "" } else { ",kill" };

@@ -147,7 +147,7 @@ fn verification_detects_a_change_to_any_byte() {
         // Position 14 is the version of a snapshot. An export's checksum follows its key count.
         let count = whole.windows(6).position(|bytes| bytes == b", sha1").map(|at| at - 1);
         let value = whole.windows(8).position(|bytes| bytes == b"precious").unwrap();
-        let step = squall_harness::quick_or_thorough(40, 1);
+        let step = squall_harness::sample_or_all(40, 1);
         for at in (0..whole.len()).step_by(step).chain([14, value]).chain(count) {
             let mut damaged = whole.clone();
             damaged[at] ^= 1;

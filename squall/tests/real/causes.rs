@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use squall_harness::quick_or_thorough;
+use squall_harness::sample_or_all;
 
 use crate::hunts::install_node;
 use crate::languages::{Language, test_each_language};
@@ -82,7 +82,7 @@ fn a_saved_run_passes_without_any_marked_message() {
     play("drop 1\nreset\nfinish\n")
         .assert_code(1)
         .assert_stdout_contains("without changes: broken");
-    for number in 1..=quick_or_thorough(1, marked) {
+    for number in 1..=sample_or_all(1, marked) {
         let ended = play(&format!("drop {number}\nfinish\n"));
         assert!(!ended.stdout.contains("✗ broken") && ended.stdout.contains("edit "), "{ended:?}");
     }

@@ -2,14 +2,14 @@
 //! that start with `$` are setup commands. Lines that start with `>` are commands under test,
 //! followed by their output.
 //!
-//! `THOROUGH=1 UPDATE_GOLDENFILES=1 cargo test --workspace --test real mistakes` regenerates the
+//! `ALL_CASES=1 UPDATE_GOLDENFILES=1 cargo test --workspace --test real mistakes` regenerates the
 //! expected output.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use squall_harness::{quick_or_thorough, wait_for_value};
+use squall_harness::{sample_or_all, wait_for_value};
 use squall_workbench::workloads::WORKLOADS;
 
 use crate::process::{for_each_parallel, run_args};
@@ -26,7 +26,7 @@ fn every_mistake_gets_actionable_advice() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("../tests/report/mistakes");
     let mut all: Vec<PathBuf> = fs::read_dir(dir).unwrap().map(|f| f.unwrap().path()).collect();
     all.sort();
-    let scripts = Vec::from_iter(all.into_iter().step_by(quick_or_thorough(3, 1)));
+    let scripts = Vec::from_iter(all.into_iter().step_by(sample_or_all(3, 1)));
     assert!(scripts.len() >= 10, "only {} scripts", scripts.len());
     for_each_parallel(&scripts, |script| {
         let text = fs::read_to_string(script).unwrap();

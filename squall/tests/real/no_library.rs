@@ -1,6 +1,6 @@
 //! Nodes written from the protocol description alone, without a library.
 
-use squall_harness::quick_or_thorough;
+use squall_harness::sample_or_all;
 use squall_workbench::workloads::WORKLOADS;
 
 use crate::process::run;
@@ -51,7 +51,7 @@ fn go_node_implements_a_counter() {
 fn run_without_responses_never_passes() {
     let shell = Shell::new();
     let node = repo_path("tests/nodes/silent.py").canonicalize().unwrap();
-    for workload in WORKLOADS.iter().step_by(quick_or_thorough(3, 1)) {
+    for workload in WORKLOADS.iter().step_by(sample_or_all(3, 1)) {
         let load = "--node-count 1 --time-limit 0.3 --rpc-timeout 0.1 --recovery 0";
         let ended = run(&shell, &format!("test {} {load} --bin {}", workload.name, node.display()));
         assert!(matches!(ended.code, Some(1 | 2 | 76)), "{ended:#?}");

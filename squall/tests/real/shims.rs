@@ -37,7 +37,7 @@ fn assert_deterministic(program: &str) {
 fn assert_hunts_find_bugs(program: &str) {
     let shell = Shell::new();
     let bugs = [("unique-ids", "race"), ("broadcast", "no-retry")];
-    for (workload, bug) in &bugs[..quick_or_thorough(1, 2)] {
+    for (workload, bug) in &bugs[..squall_harness::sample_or_all(1, 2)] {
         let hunt = format!("hunt {workload} --runs 40 --seed 1 --no-shrink");
         run_program_in_mode(&shell, &hunt, program, bug)
             .assert_code(1)

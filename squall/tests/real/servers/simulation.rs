@@ -3,7 +3,7 @@
 use std::fs;
 
 use serde_json::{Value, json};
-use squall_harness::{quick_or_thorough, wait_until};
+use squall_harness::{sample_or_all, wait_until};
 
 use super::{example_shell, run_cluster_test, shell_with_set_servers, write_cluster_file};
 use crate::private_view::has_file_named;
@@ -37,7 +37,7 @@ fn an_unchanged_file_gets_its_verdict_and_replays_exactly() {
 fn a_power_loss_keeps_exactly_what_was_synced() {
     let lossy = ["unsynced", "rename", "dsync-header"].map(|storage| (storage, 1));
     let safe = ["append", "rename-and-sync", "dsync", "syncfs"].map(|storage| (storage, 0));
-    let count = quick_or_thorough(2, usize::MAX);
+    let count = sample_or_all(2, usize::MAX);
     for (storage, code) in lossy.into_iter().take(count).chain(safe.into_iter().take(count)) {
         let shell = shell_with_set_servers(1, &format!("{storage} plain"), POWER_LOSS);
         simulate(&shell).assert_code(code);

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
-use squall_harness::quick_or_thorough;
+use squall_harness::sample_or_all;
 use squall_workbench::RunVerdict;
 use squall_workbench::workloads::{WORKLOADS, Workload};
 
@@ -201,7 +201,7 @@ fn run_forgeries(workload: &Workload, forgeries_max: usize) -> ForgeryResults {
 #[test]
 #[ignore = "slow: several seconds"]
 fn one_forgery_of_each_field_is_caught() {
-    assert_forgeries_detected(WORKLOADS.iter().copied().step_by(quick_or_thorough(4, 1)), 1);
+    assert_forgeries_detected(WORKLOADS.iter().copied().step_by(sample_or_all(4, 1)), 1);
 }
 
 #[test]
