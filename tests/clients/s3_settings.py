@@ -234,7 +234,8 @@ def test_settings_survive_restarts_and_backups(cluster, s3):
     cluster.kill(0, 1, 2)
     assert_configured(cluster.start_serving())
     backup = cluster.root / "backup"
-    subprocess.run([SQUALL, "backup", backup, "--at", cluster.member(0).address], check=True)
+    source = ["--at", cluster.member(0).address, "--passwords", cluster.root / "keys"]
+    subprocess.run([SQUALL, "backup", backup, *source], check=True)
     # A restored member starts from a snapshot.
     with FilesCluster(1) as restored:
         place = ["--data", restored.directory, "--members", f"n0={restored.member(0).address}"]
