@@ -51,7 +51,7 @@ pub(super) fn add_missing_library(project: &Path) -> io::Result<()> {
 
 /// Takes a crate from the source tree of this binary. The crates are not in any registry.
 fn crate_dependency(name: &str) -> io::Result<String> {
-    match Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(name).canonicalize() {
+    match Path::new(env!("CARGO_MANIFEST_DIR")).join("../../crates").join(name).canonicalize() {
         Ok(dir) => Ok(format!("{name} = {{ path = {dir:?} }}\n")),
         Err(_) => Err(io::Error::other(
             "src/main.rs needs the crates squall-node and squall-stdio; add them to Cargo.toml as \
