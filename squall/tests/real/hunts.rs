@@ -51,8 +51,12 @@ fn hunt_finds_a_lost_write_and_one_node_replays_under_pdb() {
 
     // The node sends what it sent in the run, through its restarts.
     let trace = shell.read("store/latest/trace.jsonl");
+    let mut replica = None;
     for node in ["n0", "n1", "n2"] {
         let alone = run(&shell, &format!("replay latest --node {node} --timers"));
+        if alone.stdout.contains(&format!(r#" → {node}  {{"type":"put""#)) {
+            replica = Some(node);
+        }
         let sends = trace.lines().flat_map(serde_json::from_str::<serde_json::Value>);
         let count = sends.filter(|it| it["k"] == "send" && it["a"] == node).count();
         assert_eq!(alone.assert_code(0).stdout.matches(&format!("  {node} → ")).count(), count);
@@ -61,7 +65,7 @@ fn hunt_finds_a_lost_write_and_one_node_replays_under_pdb() {
     let stopping =
         shell.read("node.py").replace("def put(msg):", "def put(msg):\n    breakpoint()");
     install_node(&shell, &stopping);
-    let mut command = shell.command("replay latest --node n2");
+    let mut command = shell.command(&format!("replay latest --node {}", replica.unwrap()));
     let child = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
     let mut child = child.unwrap();
     let commands = format!("p 'at ' + msg.type\n{}", "continue\n".repeat(2_000));

@@ -140,7 +140,7 @@ fn core_is_minimal_and_shows_the_same_anomaly() {
                 }
             }
         }
-        assert!(cores_count > 40, "{name}: {cores_count} cores");
+        assert!(cores_count > history_count() / 25, "{name}: {cores_count} cores");
     }
 }
 
