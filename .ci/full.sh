@@ -4,6 +4,7 @@
 # Every ignored test, except those of slower-tests and of the runtimes' own steps.
 step_ignored_tests() {
   use_recent_go || return 0
+  test_release_build
   export ALL_CASES=1
   local filter skipped=() sweeps=(rules:: faulty_nodes:: determinism::)
   local others=(shims::go shims::node:: stars::go servers::lines::{go,node,python} real_histories)
@@ -34,7 +35,7 @@ step_more_origins() {
 # tries those of Node.js.
 step_server_shims() {
   use_recent_go || return 0
-  use_dev_build
+  use_release_build
   local runtime
   python3 tests/shims/servers/check.py --squall "$squall" python node go
   for runtime in python go; do
@@ -193,7 +194,7 @@ step_page() {
 
 step_site_build() {
   has_micromamba || return 0
-  use_dev_build
+  use_release_build
   "$xtask" site --quick --bin "$squall" --out "$target/public"
 }
 
@@ -212,7 +213,8 @@ step_site_style() {
 # Tests the result of site-build. The toolchain's Node.js runs native TypeScript nodes directly.
 step_site() {
   has_micromamba || return 0
-  use_dev_build
+  # The sample is too short to repay a release build.
+  if [[ $1 == sample ]]; then use_dev_build; else use_release_build; fi
   mkdir -p "$scratch/site-node"
   ln -sf "$target/site-tools/toolchain/bin/node" "$scratch/site-node"
   export PATH=$scratch/site-node:$PATH SQUALL_BIN=$squall SQUALL_SITE=$target/public

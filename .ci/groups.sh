@@ -27,7 +27,7 @@ background origins macos-overlays
 
 group slow-tests
 tools node clients postgres strace test-programs
-builds test-build
+builds test-build release-build
 steps ignored-tests:{sweeps,others}
 
 group api
@@ -44,23 +44,23 @@ steps arm64:{layer,shop,flaky,lesson,runtimes}
 # ---- the runtimes ----
 
 group python
-builds test-build
+builds test-build release-build
 steps_for_versions python
 
 group node
 tools node browser
-builds test-build
+builds test-build release-build
 steps_for_versions node
 
 group go
-builds test-build
+builds test-build release-build
 steps_for_versions go
 
 # ---- the test bench ----
 
 group servers
 tools node clients nginx postgres test-programs
-builds test-build
+builds test-build release-build
 steps ignored-tests:servers server-shims debuggers
 background compose-files
 
@@ -121,27 +121,27 @@ steps containers devcontainer packages ray
 
 group site-python
 tools node browser
-builds dev-build site-build
+builds release-build site-build
 steps site:{python,runtimes} site-style
 
 group site-typescript
 tools node browser
-builds dev-build site-build
+builds release-build site-build
 steps site:{typescript,page,offline,install,manual}
 
 group site-mistakes
 tools node browser
-builds dev-build site-build
+builds release-build site-build
 steps site:{mistakes,preparation,help}
 
 group site-starters
 tools node browser
-builds dev-build site-build
+builds release-build site-build
 steps site:{starters,figures}
 
 group site-browsers
 tools node browser other-browsers
-builds dev-build site-build
+builds release-build site-build
 steps site:{learner,webkit,versions,debugger}
 
 # ---- steps that run only by name, and belong to no tier ----

@@ -78,7 +78,7 @@ default_python=$(python3 -c 'import sys; print(sys.executable)')
 # self-test that an unlisted version would get.
 check_runtime() {
   local feature reason
-  use_dev_build
+  test_release_build
   "$default_python" -B tests/shims/fidelity/compare.py --squall "$squall" "$1"
   for feature in shim hooks recorder server-shim; do
     reason=$("$squall" __self-test "$1" "$feature" "$2")

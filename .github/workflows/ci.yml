@@ -98,7 +98,7 @@ jobs:
     steps:
       - uses: actions/checkout@v7
       - uses: ./.github/actions/prepare
-      - run: .ci/run test-build newest:${{ matrix.runtime }}
+      - run: .ci/run test-build release-build newest:${{ matrix.runtime }}
 
   # The README's two commands, which test the system-call layer on ARM64 hardware.
   linux-arm64:

@@ -33,9 +33,9 @@ impl Shell {
     }
 
     /// Builds a command by splitting `line` on whitespace. The caller must add any arguments that
-    /// contain spaces.
+    /// contain spaces. `TESTED_BINARY` can name a release build, which makes slow tests faster.
     pub(crate) fn command(&self, line: &str) -> Command {
-        let mut command = Command::new(SQUALL);
+        let mut command = Command::new(std::env::var_os("TESTED_BINARY").unwrap_or(SQUALL.into()));
         command.args(line.split_whitespace()).current_dir(self.0.path()).stdin(Stdio::null());
         // Ensures that leftover temporary files are removed with the directory.
         command.env("TMPDIR", self.0.path());
