@@ -100,8 +100,8 @@ pub(crate) const LINKS_RULE: Rule = Rule {
     ],
     good: &[&[(
         "docs/a.md",
-        "[a](../ARCHITECTURE.md#floors) [b](https://example.org) [c](#here) [d](decisions/)\n\
-         ```\n[no](link)\n```\n`[no](link)`",
+        "[a](../ARCHITECTURE.md#floors) [b](https://example.org) [c](#here)\n\
+         [d](../contributing/decisions/)\n```\n[no](link)\n```\n`[no](link)`",
     )]],
 };
 
