@@ -34,7 +34,10 @@ group api
 background rustdoc macos
 
 group rust-users
-background rust-examples manual-examples rust-style
+background rust-examples manual-examples peers rust-style
+
+group fuzzing
+background fuzz
 
 group arm64
 tools arm64
@@ -147,7 +150,7 @@ steps site:{learner,webkit,versions,debugger}
 # ---- steps that run only by name, and belong to no tier ----
 
 # These only repeat other steps with more seeds; see contributing/long-checks.md.
-extra sweeps fuzz peers more-rounds more-origins
+extra sweeps more-rounds more-origins
 
 extra thorough
 tools node clients postgres strace test-programs

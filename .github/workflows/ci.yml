@@ -78,7 +78,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [sweeps fuzz peers, test-build more-rounds more-origins, test-build thorough]
+        steps: [sweeps, test-build more-rounds more-origins, test-build thorough]
     runs-on: ubuntu-24.04
     timeout-minutes: 60
     steps:

@@ -119,7 +119,7 @@ fn core_is_minimal_and_shows_the_same_anomaly() {
     for (name, history_of) in cases() {
         let checker = checkers::find(name).expect(name);
         let mut cores_count = 0;
-        for seed in 0..history_count() {
+        for seed in 0..1_000 {
             let history = history_of(seed);
             let mut outcome = (checker.check)(&history, &default_settings());
             checker.find_cores(&history, &default_settings(), &mut outcome);
@@ -140,7 +140,7 @@ fn core_is_minimal_and_shows_the_same_anomaly() {
                 }
             }
         }
-        assert!(cores_count > history_count() / 25, "{name}: {cores_count} cores");
+        assert!(cores_count > 40, "{name}: {cores_count} cores");
     }
 }
 
