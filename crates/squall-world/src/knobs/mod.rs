@@ -1,8 +1,9 @@
 //! The knobs of a plan: its settings for the nodes, the clients, the checkers and the workload.
 //!
-//! In a file, the knobs are one flat object, which `docs/plan.md` describes. They are parsed once,
-//! with the plan, and an unknown or invalid knob is an error. To add a knob, add a field to one of
-//! the groups. Its default value is left out of the file, and must mean the earlier behavior.
+//! In a file, the knobs are one flat object, which `contributing/internals/plans.md` describes.
+//! They are parsed once, with the plan, and an unknown or invalid knob is an error. To add a knob,
+//! add a field to one of the groups. Its default value is left out of the file, and must mean the
+//! earlier behavior.
 
 mod file;
 mod groups;
